@@ -194,7 +194,7 @@ function asParsed(reply: Reply): Reply {
 /** The report without the fields and capabilities that agents of this version lack. */
 function asSentBy(version: Version, current: Report): Report {
   if (fencesPower(version)) return current;
-  const { devices: _devices, hardware: _hardware, contacts: _contacts, ...report } = current;
+  const { devices: _devices, hardware: _hardware, contacts: _contacts, unverified: _unverified, ...report } = current;
   report.leftovers &&= report.leftovers.map(({ stopFailed: _stopFailed, ...orphan }) => orphan);
   const { abilities = [], things: _keys, newestOnly: _newestOnly, ...first } = report;
   if (version === 'older') return first;

@@ -24,7 +24,7 @@ import { CoordinatorClock } from './coordinator-clock.ts';
 import { CoordinatorDisk, StorageError, textOf, type Writer } from './coordinator-disk.ts';
 import { operationsOf } from './coverage.ts';
 import { watchedDecisions } from './decisions.ts';
-import { FIRST_PLACE } from './host.ts';
+import { FIRST_PLACE, type Host } from './host.ts';
 import { Timer, type World } from './world.ts';
 
 /** The retry delay of an alarm that finds no instance. */
@@ -77,6 +77,8 @@ export class Coordinator {
   /** The events that wait for the end of a stall. */
   #stalled: { readonly source: Source; readonly act: () => void }[] | undefined;
   timersLateMs = 0;
+  /** The node's machine on which new instances run, if any. Its faults do not reach them. */
+  host: Host | undefined;
 
   /** @param config absent: the coordinator has no cluster yet, and starts when it is given one. */
   constructor(
@@ -150,6 +152,7 @@ export class Coordinator {
       });
     return {
       time: instance.time,
+      machine: this.host?.bootId,
       sleeps: this.#platform.sleeps === true,
       storage: this.disk.storageFor(instance),
       decisions: this.#decisions,

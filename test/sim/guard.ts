@@ -163,7 +163,7 @@ export class Guard {
   /** Refused while any resource of the group is still up. */
   disarm(group: string, epoch: number): void {
     this.#guarded(group, epoch);
-    if (this.#host.holdsAny(group)) refuse('held');
+    if (this.#host.holdings(group).length > 0) refuse('held');
     this.abandon(group);
   }
 
@@ -179,7 +179,7 @@ export class Guard {
         fireAtMs,
         voters,
         ...(rest.deadlineMs === 0 ? {} : { renewedMs: renewed.deadlineMs }),
-        holdings: this.#host.world.referee.on(group, this.#host.name).map(holdingOf),
+        holdings: this.#host.holdings(group).map(holdingOf),
       };
       if (firedAtMs === undefined) return [group, { ...known, state: 'armed' }];
       return [group, { ...known, state: 'fired', firedAtMs, latenessUs: 0, clean: known.holdings.length === 0 }];

@@ -95,7 +95,7 @@ export class Host {
   readonly clock: HostClock;
   readonly disk: HostDisk;
   readonly troubles = { ...NO_FAULTS };
-  /** Addresses, and the resource of the instances, that the policy of the node forbids. */
+  /** Addresses, OCF agents, and the resource of the instances, that the policy of the node forbids. */
   readonly refuses = new Set<string>();
   readonly version: Version;
   /** The files below /run, by their names. */
@@ -113,6 +113,8 @@ export class Host {
   /** Only on a host with a DRBD replica. */
   drbd: { readonly device: Device; readonly replica: Replica } | undefined;
   hasWatchdog = false;
+  /** False: as for an OCF resource without a process, the guard cannot detect that the volume is up. */
+  guardDetectsVolume = true;
   /** The host meets leader-only conditions. */
   isLeader = false;
   /** Stored on disk: the node's identity, its coordinator's address, and whether it has left the cluster. */
@@ -337,6 +339,11 @@ export class Host {
 
   holdsAny(group: string): boolean {
     return this.world.referee.on(group, this.name).length > 0;
+  }
+
+  /** The resources that the guard finds up. */
+  holdings(group: string): string[] {
+    return this.world.referee.on(group, this.name).filter((id) => id !== VOLUME || this.guardDetectsVolume);
   }
 
   /** The guard's own system calls, which stop every resource except a volume group. */

@@ -166,7 +166,7 @@ function policyOf({ refuses }: Host): Policy {
         drbd: [entry(DRBD_RESOURCE)],
         service: LOOSE.flatMap((id) => [entry(`${id}.service`), entry(`${id}.timer`)]),
       },
-      agents: new Map(agents.map((name) => [name, { line: 1, params }])),
+      agents: new Map(agents.filter((name) => !refuses.has(name)).map((name) => [name, { line: 1, params }])),
       scripts: new Map(SCRIPTS.map((name) => [name, entry(`/usr/local/bin/${name}`)])),
     },
     { vip: [`${SUBNET}.0/24`] },

@@ -68,6 +68,8 @@ export class PowerReferee {
   readonly #fellSilent = new Set<string>();
   /** Counts the automatic orders. */
   orders = 0;
+  /** Called when an agent sends a report. */
+  onReport: ((agent: Agent, report: Report) => void) | undefined;
   /** Called when an order is issued, before it is stored. */
   onOrder: ((node: string, via: string) => void) | undefined;
 
@@ -79,7 +81,9 @@ export class PowerReferee {
     return this.#rack.cluster.world;
   }
 
-  reportSent(agent: Agent, { id, node, incarnation }: Report): void {
+  reportSent(agent: Agent, report: Report): void {
+    this.onReport?.(agent, report);
+    const { id, node, incarnation } = report;
     const { host } = agent;
     const boot = { host, boots: host.boots };
     const contacts = this.#rack.cluster.kind.hosts.filter((peer) => hasContact(agent, peer));
@@ -235,6 +239,8 @@ export class PowerReferee {
     const failures = this.#failures.get(key) ?? 0;
     const isAutomatic = !this.#operatorOrders.has(order?.id ?? '');
     if (code === 'node.fencing') {
+      if (node === this.#rack.cluster.coordinator.host?.node)
+        this.#world.violated(`${node} is fenced, but hosts the coordinator`);
       if (isAutomatic) this.orders += 1;
       if (isAutomatic && failures >= MAX_ATTEMPTS)
         this.#world.violated(`${node} is fenced after ${failures} failed attempts`);
