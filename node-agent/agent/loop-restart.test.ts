@@ -5,6 +5,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { GUARD_LATENESS_MS, LEASE_PROFILES } from '../../schemas/limits.ts';
+import { declare } from '../../schemas/resources/index.ts';
 import { bootMs, Cgroups } from '../system/index.ts';
 import { isAlive, until } from '../system/testing/system.ts';
 import { EXIT_GUARD_LOST } from './loop.ts';
@@ -36,6 +37,16 @@ describe('P3: an agent that starts', () => {
     await start();
     const report = await reports(coordinator, 'it is renewed', (one) => one.leases.length > 0);
     deepEqual([report.incarnation, report.leases[0]?.epoch, report.leases[0]?.voters], ['alice-7', 4, 2]);
+  });
+
+  it('reports a group as unverified if it may not probe its resources', async (t) => {
+    const { dir, coordinator, start } = await setUpAgent(t);
+    const resources = [declare({ type: 'service' as const, unit: 'forbidden.service' })];
+    coordinator.config = { ...CONFIG, groups: CONFIG.groups.map((group) => ({ ...group, resources })) };
+    writeFileSync(join(dir, 'config.json'), JSON.stringify(coordinator.config));
+    writeFileSync(join(dir, 'policy.yaml'), 'allow: [');
+    await start();
+    deepEqual((await firstReport(coordinator, 'it reports', () => true)).unverified, ['db']);
   });
 
   it('keeps its lease if the policy changes before the lease is adopted', async (t) => {

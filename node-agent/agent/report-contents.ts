@@ -18,6 +18,11 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, answer
     // C7: the coordinator does not trust the revisions in a report that carries epochs
     ...(mustReportEpochs(keep) ? [] : groups.everywhere.reports(keep.lastRequest + 1)),
   ];
+  const unverified = [
+    ...groups.all().filter((group) => !group.isReady(undefined)),
+    // a refused resource is not probed
+    ...groups.configured.filter(({ name }) => groups.refusals.of(name).length > 0),
+  ].map(({ name }) => name);
   const { machine, coordinatorAddress } = link.current.place();
   const facts: Required<Facts> = {
     refusals: groups.refusals.toReport,
@@ -25,10 +30,7 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, answer
     lacks: groups.missingResources,
     standings: needs.statuses,
     leftovers: parts.effects.withHoldings(groups.orphanReports((group) => holdsLease(keep, group))),
-    unverified: groups
-      .all()
-      .flatMap((group) => (holdsLease(keep, group.name) || group.isReady(undefined) ? [] : group.name))
-      .slice(0, MAX_GROUPS),
+    unverified: [...new Set(unverified)].filter((group) => !holdsLease(keep, group)).slice(0, MAX_GROUPS),
     found: groups.found(),
     mended: fixWatcher.cleared,
     copies: groups.replicas(),

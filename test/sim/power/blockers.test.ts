@@ -40,6 +40,12 @@ describe('the host of the coordinator', () => {
       host.powerOn();
       cluster.restartCoordinator();
     },
+    'its agent is lost and a backup is restored': (cluster, host) => {
+      const restore = cluster.backUp();
+      cluster.isolate(host);
+      cluster.run(5_000);
+      restore();
+    },
   };
 
   for (const [fault, inject] of Object.entries(FAULTS))

@@ -1,6 +1,7 @@
 /** F6: a volume that cannot be stopped blocks its group through every restart, but no longer than it is up. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { PLAIN_AGENT } from '../features.ts';
 import type { Host } from '../host.ts';
 import { documentWith, play, type VolumeCluster } from './volume-cluster.ts';
 
@@ -37,6 +38,14 @@ const FAULTS: Record<string, Step> = {
   'an agent restart': (_cluster, owner) => owner.agent?.restart(),
   'an agent crash and the loss of the node': (cluster, owner) =>
     loseAfterFirstReport(cluster, owner, () => owner.killAgent('crash', false)),
+  'a guard restart': (_cluster, owner) => owner.loseGuard(),
+  'a guard restart and the loss of the node': (cluster, owner) =>
+    loseAfterFirstReport(cluster, owner, () => owner.loseGuard()),
+  'a guard restart and an agent crash': (cluster, owner) => {
+    owner.loseGuard();
+    cluster.run(20_000);
+    loseAfterFirstReport(cluster, owner, () => owner.killAgent('crash', false));
+  },
   'a coordinator restart': (cluster) => cluster.restartCoordinator(),
   'a coordinator restart while the node is lost': whileLost((cluster) => cluster.restartCoordinator()),
   'a restore': (_cluster, _owner, restore) => restore(),
@@ -90,7 +99,44 @@ for (const rules of RULES)
         owner.reset();
         cluster.nextOwner();
       }));
+
+    it('outlasts an agent that may not probe it, until the policy is repaired', () =>
+      play(rules, (cluster) => {
+        const owner = cluster.boot();
+        cluster.rack.switchOf(owner).fault = 'fails';
+        cluster.failStop(owner);
+        cluster.run(10_000);
+        owner.refuses.add(PLAIN_AGENT);
+        owner.loseGuard();
+        cluster.run(45_000);
+        deepEqual(cluster.coordinator.wake()?.durable.groups.db?.orphanedOn, [owner.node]);
+        owner.heal();
+        cluster.nextOwner();
+      }));
   });
+
+it('waits for an owner whose next agent may not stop the volume', () =>
+  play({ fence: 'power' }, (cluster) => {
+    const owner = cluster.boot();
+    owner.guardDetectsVolume = false;
+    owner.killAgent('crash', false);
+    owner.refuses.add(PLAIN_AGENT);
+    cluster.run(45_000);
+    ok(owner.holdsAny('db'));
+    owner.heal();
+    cluster.nextOwner();
+  }));
+
+it('keeps an orphan whose lease the next agent adopts just before the node is lost', () =>
+  play({ onStopFailure: 'fence' }, (cluster) => {
+    const owner = cluster.boot();
+    cluster.failStop(owner);
+    loseAfterFirstReport(cluster, owner, () => {
+      owner.killAgent('crash', false);
+      owner.startAgent();
+    });
+    cluster.nextOwner();
+  }));
 
 describe('`unverified`', () => {
   /** Records the changes of the fact in the reports of the host's next agent. */

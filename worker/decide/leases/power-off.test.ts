@@ -65,6 +65,14 @@ describe('fence: power', () => {
     assert.equal(c.cluster.lease().incarnation, 'alice-2');
   });
 
+  it('returns a moved group to an owner whose guard has restarted', () => {
+    const c = new PowerCluster();
+    c.handle({ type: 'move', group: 'db', to: 'bob', operation: 'move' });
+    c.boot('alice', { machine: 'boot-1-alice' });
+    c.run(120);
+    assert.equal(c.cluster.lease().incarnation, 'alice-2');
+  });
+
   it('frees an unconfirmed lease once the rebooted owner reports steadily', () => {
     const c = withLostOwner({ leases: [] });
     c.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
@@ -180,6 +188,27 @@ describe('a stored orphan', () => {
       assert.equal(c.holder, 'alice');
     });
 
+  it('outlasts a renewal, and ends with the release', () => {
+    const c = new PowerCluster({ onStopFailure: 'fence' });
+    c.report('alice', STUCK);
+    c.report('alice');
+    assert.deepEqual(c.cluster.group().orphanedOn, ['alice']);
+    c.report('alice', { leases: [], releases: [{ group: 'db', epoch: 1 }] });
+    assert.deepEqual(c.cluster.group().orphanedOn, []);
+  });
+
+  it('results from a forced release without a verified stop', () => {
+    const c = new PowerCluster();
+    c.set('alice', { leases: [], claims: [], unverified: ['db'] });
+    c.report('alice', { releases: [{ group: 'db', epoch: 1, forced: true }] });
+    c.run(20);
+    assert.equal(c.cluster.lease().epoch, 1);
+    c.set('alice', { unverified: undefined });
+    assert.deepEqual(c.cluster.group().orphanedOn, ['alice']);
+    c.run(2);
+    assert.deepEqual(c.cluster.group().orphanedOn, []);
+  });
+
   it('outlasts the quarantine of a new incarnation', () => {
     const c = withFailedStop({ onStopFailure: 'fence' });
     c.boot('alice', { machine: 'boot-1-alice', leftovers: [], quarantineMs: 4_000 });
@@ -226,6 +255,22 @@ it('fences the coordinator’s former host once another node hosts it', () => {
   c.cluster.restart();
   c.cluster.state = withVolatile(c.cluster.state, { machine: 'boot-1-bob' });
   assert.equal(c.nextOrder().node, 'alice');
+});
+
+it('remembers the coordinator’s host through a restore, but not from the backup', () => {
+  const isSpared = (hasData) => {
+    const c = new PowerCluster();
+    c.cluster.state = withVolatile(c.cluster.state, { machine: 'boot-1-alice' });
+    c.handle({ type: 'tick' });
+    c.lose('alice');
+    const { state, now } = c.cluster;
+    c.cluster.state = { ...state, durable: restoredFrom(state, hasData ? state.durable : null, 0, now) };
+    c.cluster.restart();
+    c.cluster.state = withVolatile(c.cluster.state, { machine: hasData ? 'boot-1-alice' : 'another' });
+    c.run(20);
+    return c.cluster.state.durable.nodes.alice.power.hostsCoordinator;
+  };
+  assert.deepEqual([true, false].map(isSpared), [true, false]);
 });
 
 it('judges a boot by the uptime if the lease predates fence: power', () => {

@@ -79,9 +79,11 @@ function hasBlockingOrphan(state: ClusterState, group: GroupRecord, report: Repo
   const isUnverified = report.quarantineMs > 0 || report.unverified?.includes(leaseName(group));
   if (isStored && (orphan !== undefined || isUnverified)) return true;
   if (!powerFenced && onStopFailure === undefined) return false;
+  // an agent releases an adopted lease even if it may not stop the resources
+  if (powerFenced && isUnverified && report.releases.some((one) => one.group === name && one.forced)) return true;
   if (!isHeldBy(lease, report)) return orphan !== undefined && (powerFenced || orphan.stopFailed === true);
-  // the guard may still find a holding, so only a release or renewal ends the owner's
-  if (orphan === undefined) return isStored && !report.leases.some((one) => one.group === name);
+  // the guard may still find a holding, and the next agent may renew the lease, so only a release ends the owner's
+  if (orphan === undefined) return isStored;
   // until the lease has expired, the watchdog may still reset the node
   return !lease.host?.hasWatchdog || currentOwner(state, group, now) === undefined;
 }

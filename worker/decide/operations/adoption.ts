@@ -24,6 +24,7 @@ import { groupOfLease } from '../model/group-names.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { mapValues, memberSince, newGroup, newNode, supports, withDurable } from '../model/records.ts';
 import type { ClusterState, Durable, NodeRecord } from '../model/state.ts';
+import { withoutCoordinatorHost } from '../power/devices.ts';
 import { withBarred } from './node-actions.ts';
 import { upcoming } from './schedule.ts';
 import { onTrial } from './trial.ts';
@@ -55,7 +56,12 @@ export function onAdopt(before: ClusterState, { adoption, config }: EventOf<'ado
   const reported = reportedGeneration(adoption);
   const isAhead = termOf(durable.generation) > termOf(reported);
   const generation = isAhead ? durable.generation : nextTerm(Math.max(reported, durable.generation));
-  const state = withDurable(known, { history: snapshot.history, generation, highestEpochs, restored });
+  const state = withDurable(withoutCoordinatorHost(known), {
+    history: snapshot.history,
+    generation,
+    highestEpochs,
+    restored,
+  });
   const webhooksLost = isEmpty(before) && snapshot.webhooks;
   const facts = { revision: state.durable.revision, waitingFor: yetToReport(state), webhooksLost };
   const dropped = lostOperationEvents(snapshot.timed ?? [], durable, now);

@@ -10,6 +10,7 @@ import { freeName, groupOfLease, leaseName } from '../model/group-names.ts';
 import { memberSince, newGroup, withDurable, withGroup, withNode, withoutKeys } from '../model/records.ts';
 import type { ClusterState, Durable, GroupRecord, Restored } from '../model/state.ts';
 import { keepPrerequisites } from '../placement/prerequisites.ts';
+import { withoutCoordinatorHost } from '../power/devices.ts';
 import { withWriterLost } from './adoption.ts';
 import { withBarred } from './node-actions.ts';
 
@@ -20,7 +21,9 @@ import { withBarred } from './node-actions.ts';
  */
 export function restoredFrom(backup: ClusterState, present: Durable | null, takenAt: number, now: number): Durable {
   const merged =
-    present === null ? backup : withLeasesOf(withSlotOf(withMembersOf(backup, present), present), present, now);
+    present === null
+      ? withoutCoordinatorHost(backup)
+      : withLeasesOf(withSlotOf(withMembersOf(backup, present), present), present, now);
   const { durable } = withWriterLost(merged);
   const revision = Math.max(...[backup.durable, present].flatMap(revisionsOf));
   const restored: Restored = {

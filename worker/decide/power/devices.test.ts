@@ -88,6 +88,15 @@ describe('a device', () => {
     assert.deepEqual([verification(c), c.lastOperation.state], ['refuted', 'failed']);
   });
 
+  it('is neither refuted nor verified by the return of a node that reports no boot id', () => {
+    const c = new PowerCluster({}, { alice: { machine: undefined }, bob: only(ANONYMOUS), carol: { devices: [] } });
+    c.fence();
+    c.answer('switched-off');
+    c.set('alice', { incarnation: 'alice-2' });
+    c.run(12);
+    assert.equal(verification(c), 'none');
+  });
+
   it('is refuted for good if a probe reads off while the node reports', () => {
     const c = withDevice({});
     const backup = c.cluster.state;
@@ -121,6 +130,20 @@ describe('a device', () => {
     for (const node of ['alice', 'bob', 'carol']) c.node(node).bootedAt += 60_000;
     c.handle({ type: 'late', byMs: 60_000 });
     c.run(60);
+    assert.equal(verification(c), 'identity');
+  });
+
+  it('is not refuted by the last probe of a silent executor after the clock steps back', () => {
+    const c = withDevice({});
+    c.lose('alice');
+    c.set('bob', only({ state: 'off', probedMs: uptime(c, 'bob') }));
+    c.answer('already-off');
+    c.lose('bob');
+    c.boot('alice');
+    c.run(30);
+    c.cluster.now -= 60_000;
+    for (const node of ['alice', 'carol']) c.node(node).bootedAt -= 60_000;
+    c.run(30);
     assert.equal(verification(c), 'identity');
   });
 

@@ -64,8 +64,14 @@ function hostsCoordinator(state: ClusterState, node: string): boolean {
   if (machine === undefined) return false;
   if (nodes[node] !== undefined) return nodes[node].machine === machine;
   if (Object.values(nodes).some((other) => other.machine === machine)) return false;
-  // restored data may come from another machine
-  return state.durable.restored === null && powerOf(state, node).hostsCoordinator === true;
+  return powerOf(state, node).hostsCoordinator === true;
+}
+
+/** For data that comes from a coordinator on another machine. */
+export function withoutCoordinatorHost(before: ClusterState): ClusterState {
+  return membersOf(before)
+    .filter((node) => powerOf(before, node).hostsCoordinator)
+    .reduce((state, node) => withPower(state, node, { hostsCoordinator: false }), before);
 }
 
 export const isReporting = (state: ClusterState, node: string, now: number): boolean =>

@@ -185,9 +185,12 @@ export function onFenceResult(before: ClusterState, { node: via, fenced }: Repor
       now,
     );
   const { name } = target;
-  const verifies = fenced.outcome === 'switched-off' && order.wasReporting && !isVerified(before, name, via);
+  const offAt = nodeClock(before, name, now);
+  // without a boot id, a restart of the guard cannot be distinguished from a boot
+  const isWitnessed = order.wasReporting && offAt?.machine !== undefined;
+  const verifies = fenced.outcome === 'switched-off' && isWitnessed && !isVerified(before, name, via);
   const observed = withDevice(before, name, via, {
-    offAt: nodeClock(before, name, now),
+    offAt,
     ...(verifies && { evidence: 'pending' }), // mutant: device-verified/witness
   });
   const state = withPower(observed, name, { order: { ...order, phase: 'off', since: now } });
@@ -216,5 +219,5 @@ function hasOutlived(state: ClusterState, report: Report, via: string, now: numb
   if (order?.via !== via) return false;
   if (order.incarnations.includes(incarnation)) return order.phase === 'proven' && now > order.since + marginMs;
   // Only its guard has restarted. After a silence the boot id is not compared, because a container's never changes.
-  return order.phase === 'off' && offAt !== undefined && machine === offAt.machine && sentMs > offAt.sentMs;
+  return order.phase === 'off' && offAt?.machine !== undefined && machine === offAt.machine && sentMs > offAt.sentMs;
 }

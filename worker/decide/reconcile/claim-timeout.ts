@@ -68,9 +68,11 @@ function awaitedNode(state: ClusterState, group: GroupRecord, now: number): stri
   // the owner keeps running the group on its voters' promises
   if (promisingNodes(state, group, now).length > 0) return undefined;
   if (notReady(state, group.name, now).length > 0) return undefined;
-  const [best, next] = rank(state, group, now, { exceptOwner: true });
-  if (best?.chosen !== true || next?.eligible !== true) return undefined;
-  if (unfencedNodes(state, group, best.node).length > 0) return undefined;
+  const [best, ...others] = rank(state, group, now, { exceptOwner: true });
+  // F6: without a proof, the only alternative is the owner's machine, once it has verified the stop
+  const mayStart = (node: string) =>
+    unfencedNodes(state, group, node).length === 0 && !group.orphanedOn?.includes(node);
+  if (best?.chosen !== true || !others.some(({ node, eligible }) => eligible && mayStart(node))) return undefined;
   // C8: the node has to wait for another group
   return coveredElsewhere(state, group, now, best.node).length > 0 ? undefined : best.node;
 }
