@@ -50,6 +50,13 @@ export class AddressWatch {
     return macs.filter((mac, index) => mac !== macs[index - 1]);
   }
 
+  /** Removes the matching replies from the record, and returns them. */
+  discard(matches: (reply: Reply) => boolean): Reply[] {
+    const all = this.replies.splice(0);
+    this.replies.push(...all.filter((reply) => !matches(reply)));
+    return all.filter(matches);
+  }
+
   stop(): void {
     this.#process.kill('SIGKILL');
   }
