@@ -134,7 +134,8 @@ scenario(
     const resumedMs = monotonicMs();
     await owner.ready();
     deepEqual(await cluster.holders(), [other.name], 'the holders of the address at the first login');
-    // The resumed kernel may answer queued ARP requests before it schedules the guard. Later replies still fail the test.
+    // The resumed kernel may answer queued ARP requests before it schedules the guard.
+    // Its replies are tolerated up to this point; any later one fails the scenario.
     const late = cluster.addresses.discard(({ mac, atMs }) => cluster.nameOf(mac) === owner.name && atMs >= resumedMs);
     const last = late.at(-1);
     if (last !== undefined)
