@@ -87,4 +87,6 @@ async function verifyIncident({ log, cluster, epoch }: Stage): Promise<void> {
   log(
     `incident ${incident.id}: ${incident.trigger}; outage ${((incident.outageMs ?? 0) / 1_000).toFixed(1)} s at most`,
   );
+  // a passing scenario keeps no journals that would explain a slow failover
+  for (const { at, code, node } of timeline) log(`  ${at} ${code} ${node ?? ''}`);
 }
