@@ -3,9 +3,9 @@ import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { monotonicMs } from '../lab/index.ts';
+import { monotonicMs, until } from '../lab/index.ts';
 import { GROUP } from './cluster/cluster.ts';
-import { LONG_LEASE } from './cluster/lease.ts';
+import { AGENT_START_WAIT, LONG_LEASE } from './cluster/lease.ts';
 import type { Stage } from './cluster/play.ts';
 import { scenario } from './cluster/scenario.ts';
 import type { Machine } from './machines/machine.ts';
@@ -124,7 +124,7 @@ scenario(
 scenario(
   'the whole machine is suspended for longer than its lease: when it resumes, it leaves the group to the next owner',
   async (stage) => {
-    const { log, cluster, owner, other } = stage;
+    const { log, cluster, owner, other, epoch } = stage;
     owner.freeze();
     try {
       await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 120_000 });
@@ -141,5 +141,11 @@ scenario(
     if (last !== undefined)
       log(`${late.length} ARP replies within ${Math.round(last.atMs - resumedMs)} ms of resuming`);
     await cluster.demoted(owner);
+    // The address also expires in the kernel, so its absence does not prove that the guard ran.
+    const isFenced = async () =>
+      (await cluster.product.events()).some(
+        (event) => event.kind === 'agent.fuse-fired' && event.node === owner.name && event.epoch === epoch,
+      );
+    await until(isFenced, { ...AGENT_START_WAIT, what: `${owner.name} to report that its guard fenced the group` });
   },
 );

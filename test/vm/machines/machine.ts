@@ -176,7 +176,7 @@ export class Machine {
     });
   }
 
-  /** Suspends the whole machine, as an overloaded hypervisor may. */
+  /** Suspends the whole machine, as an overloaded hypervisor may. Its clock keeps running. */
   freeze(): void {
     this.#qemu?.kill('SIGSTOP');
   }
