@@ -1,7 +1,7 @@
 /**
  * The watchdog resets a machine that cannot release its group, or whose guard has stopped. The reset shows on the
- * console, and must precede the grant to another node. The scenarios use the cloud kernel's softdog module, except one
- * that uses an emulated i6300esb.
+ * console, and must precede the takeover of an unreleased lease. The scenarios use the cloud kernel's softdog module,
+ * except one that uses an emulated i6300esb.
  */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -79,8 +79,13 @@ const ended = (command: Promise<unknown>) =>
 
 const clock = (ms: number) => new Date(ms).toISOString().slice(11, 23);
 
-/** Waits for the grant to the other node, and asserts that the reset was before it. */
-async function grantedAfter({ cluster, log }: Stage, victim: Machine, resetMs: number): Promise<void> {
+/** Waits for the grant to the other node, and asserts that it followed the reset or, with `orRelease`, a release. */
+async function grantedAfter(
+  { cluster, log }: Stage,
+  victim: Machine,
+  resetMs: number,
+  { orRelease = false } = {},
+): Promise<void> {
   const other = cluster.other(victim);
   await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 180_000 });
   const { lastGrant } = await cluster.product.why(GROUP);
@@ -88,6 +93,7 @@ async function grantedAfter({ cluster, log }: Stage, victim: Machine, resetMs: n
   log(
     `${victim.name} reset at ${clock(resetMs)}, granted to ${other.name} at ${clock(grantedMs)} (${lastGrant?.cause})`,
   );
+  if (orRelease && lastGrant?.cause === 'released') return;
   ok(resetMs < grantedMs, 'the reset came before the grant');
 }
 
@@ -159,7 +165,8 @@ scenario(
     const resetMs = await resetOf(victim, before);
     await killed;
     stage.log(`${victim.name} reset after ${resetMs - sinceMs} ms at most`);
-    await grantedAfter(stage, victim, resetMs);
+    // an agent that loses its guard stops the group, and may release it before the watchdog expires
+    await grantedAfter(stage, victim, resetMs, { orRelease: true });
   },
   enableWatchdogs,
 );
