@@ -240,6 +240,10 @@ export const OPERATION_TIMES = {
   mount: { startMs: 60_000, stopMs: 60_000, monitorMs: 10_000, monitorIntervalMs: 5_000 },
   /** The times of heartbeat agents would be too short for a database. */
   service: { startMs: 100_000, stopMs: 100_000, monitorMs: 20_000, monitorIntervalMs: 10_000 },
+  /** A start includes the image's health check, whose first probe comes after 30 s by default. Also for Compose. */
+  container: { startMs: 300_000, stopMs: 300_000, monitorMs: 20_000, monitorIntervalMs: 10_000 },
+  /** A start ends when the guest begins to boot. A guest that has not shut down after `stopMs` is destroyed. */
+  vm: { startMs: 90_000, stopMs: 120_000, monitorMs: 20_000, monitorIntervalMs: 10_000 },
   ocf: { startMs: 20_000, stopMs: 20_000, monitorMs: 20_000, monitorIntervalMs: 10_000 },
   /** A start outlasts DRBD's detection of a lost Primary (just over ping-int, 10 s). Changes arrive as events. */
   drbd: { startMs: 60_000, stopMs: 60_000, monitorMs: 10_000, monitorIntervalMs: 10_000 },

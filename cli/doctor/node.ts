@@ -91,6 +91,7 @@ async function diagnoseResources(options: NodeOptions, declared: Declared, syste
     ...(await guarded('notify', 'notify.yaml', () => notifyFindings(options.stateDir))),
     ...(await resourceFindings(declared, {
       timing: declared.timing,
+      groups: declared.groups,
       systemd,
       isAllowed: (resource) => policy?.check(resource).allowed === true,
       ownerOf: options.ownerOf,

@@ -105,7 +105,7 @@ export class Actions {
     const unrecorded = await Promise.race([this.#options.record?.(key), aborted(signal).then(() => 'not in time')]);
     if (unrecorded !== undefined)
       return { ok: false, severity: 'soft', reason: `the configuration that names it is not on disk: ${unrecorded}` };
-    return await this.holdings.protect(resource, () => resource.start(signal));
+    return await this.holdings.protect(resource, () => resource.start(signal, () => this.holdings.hold(resource)));
   }
 
   /** Makes this group the owner of the resource, unless another group is. @returns whether it may act on it. */
@@ -194,9 +194,10 @@ export class Actions {
   async #probe(resource: Resource, recurring: boolean, wasFailed: boolean, signal: AbortSignal): Promise<Probe> {
     const probe = await resource.probe({ recurring, signal });
     // The guard must know the holdings of an adopted resource. Those of a failed resource may have changed.
-    // mutant: hold-first/more
-    const needsHold = !recurring || wasFailed || (probe.state === 'running' && probe.holdsMore === true);
-    if (probe.state === 'running' && needsHold && this.#options.state().want === 'up') {
+    const isFound = probe.state === 'running' && (!recurring || wasFailed);
+    const holdsMore = probe.state !== 'stopped' && probe.holdsMore === true;
+    const needsHold = isFound || holdsMore; // mutant: hold-first/more
+    if (needsHold && this.#options.state().want === 'up') {
       const held = await this.holdings.hold(resource);
       // mutant: hold-first/found
       if (!held.ok) return { state: 'failed', severity: held.severity, reason: held.reason };

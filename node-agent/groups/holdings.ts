@@ -1,6 +1,6 @@
 /** Registers and releases a group's holdings with the guard, which removes them when the lease ends. */
 import { type GuardClient, GuardError } from '../guard/index.ts';
-import type { Outcome, Resource } from '../resources/index.ts';
+import type { Holding, Outcome, Resource } from '../resources/index.ts';
 import { textOf } from '../system/index.ts';
 
 export class GroupHoldings {
@@ -8,6 +8,8 @@ export class GroupHoldings {
   readonly #group: string;
   /** Resources whose holdings a forced stop has released. Their stop commands may still be running. */
   readonly #released = new WeakSet<Resource>();
+  /** The cgroups that the guard was given. A resource stops listing one that is gone, as of a recreated container. */
+  readonly #cgroups = new WeakMap<Resource, Set<string>>();
 
   constructor(guard: Pick<GuardClient, 'hold' | 'unhold'>, group: string) {
     this.#guard = guard;
@@ -23,7 +25,12 @@ export class GroupHoldings {
   async hold(resource: Resource): Promise<Outcome> {
     this.#released.delete(resource);
     try {
-      for (const holding of await resource.holdings()) await this.#guard.hold(this.#group, holding);
+      const holdings = await resource.holdings();
+      const cgroups = await this.#unholdUnlisted(resource, holdings);
+      for (const holding of holdings) {
+        if (holding.kind === 'cgroup') cgroups.add(holding.path);
+        await this.#guard.hold(this.#group, holding);
+      }
       return { ok: true };
     } catch (error) {
       return { ok: false, severity: 'soft', reason: `the guard cannot protect it: ${textOf(error)}` };
@@ -66,6 +73,25 @@ export class GroupHoldings {
   }
 
   async #unhold(resource: Resource): Promise<void> {
-    for (const holding of await resource.holdings()) await this.#guard.unhold(this.#group, holding);
+    const holdings = await resource.holdings();
+    for (const holding of holdings) await this.#guard.unhold(this.#group, holding);
+    await this.#unholdUnlisted(resource, holdings);
+    this.#cgroups.delete(resource);
+  }
+
+  /** Frees the guard's limited entries. It keeps a cgroup that still has processes. @returns the cgroups that it has. */
+  async #unholdUnlisted(resource: Resource, holdings: readonly Holding[]): Promise<Set<string>> {
+    const cgroups = this.#cgroups.get(resource) ?? new Set();
+    this.#cgroups.set(resource, cgroups);
+    for (const path of cgroups) {
+      if (holdings.some((one) => one.kind === 'cgroup' && one.path === path)) continue;
+      try {
+        await this.#guard.unhold(this.#group, { kind: 'cgroup', path });
+        cgroups.delete(path);
+      } catch (error) {
+        if (!(error instanceof GuardError) || error.code !== 'held') throw error;
+      }
+    }
+    return cgroups;
   }
 }

@@ -24,13 +24,18 @@ import {
 } from '../system/index.ts';
 import { run } from './runner/runner.ts';
 
-/** The cgroup for condition scripts. No group can have this name. */
-const PROBES_CGROUP = '.looks';
-
 /** The facts about a group that its resources need. */
 export type GroupContext = Pick<
   PromotionContext,
-  'promotion' | 'group' | 'everywhere' | 'isSource' | 'mayBeProvided' | 'lifetimeSeconds' | 'isPreflight' | 'scripts'
+  | 'promotion'
+  | 'group'
+  | 'everywhere'
+  | 'isSource'
+  | 'mayBeProvided'
+  | 'mayProvidePath'
+  | 'lifetimeSeconds'
+  | 'isPreflight'
+  | 'scripts'
 >;
 
 export interface GroupMachine {
@@ -72,7 +77,7 @@ export interface GroupMachineOptions {
 /** The machine that this process runs on. */
 export function groupMachine(options: GroupMachineOptions): GroupMachine {
   const { stateDir, clock, files, guard, addresses, cgroups, keeper, log } = options;
-  const probes = cgroups?.group(PROBES_CGROUP);
+  const probes = cgroups?.probes();
   // kill the scripts that a killed agent left behind
   probes?.killNow();
   const contextOf = (group: GroupContext) => ({

@@ -77,8 +77,10 @@ export class Slots extends Map<string, Slot> {
     for (const planned of plan) {
       const { key } = planned.declared;
       const known = this.get(key);
-      if (known !== undefined) known.declaration = planned.declaration;
-      else {
+      if (known !== undefined) {
+        known.declaration = planned.declaration;
+        known.resource.redeclare?.(planned.resource);
+      } else {
         const healthCheck = new HealthCheck((what) =>
           what === 'verdict' ? apply({ type: 'probe-now', key }) : onChange(),
         );

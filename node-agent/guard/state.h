@@ -7,7 +7,7 @@
 
 enum {
   MAX_GROUPS = 200,
-  MAX_HOLDINGS = 40, /* per group: 32 resources and the group's own cgroup */
+  MAX_HOLDINGS = 168, /* per group: 32 resources, the group's own cgroup, and 128 containers of Compose projects */
   MAX_NOTES = 64,
   VOTERS_BYTES = 1100, /* a version of 16 digits and 16 names of 63 bytes; opaque to the guard */
   VALUE_BYTES = 440,

@@ -7,6 +7,7 @@ import { kindOf } from '../../schemas/resources/index.ts';
 import type { Cgroup } from '../system/index.ts';
 import type {
   Created,
+  HoldAgain,
   Holding,
   OperationTimes,
   Outcome,
@@ -75,8 +76,8 @@ export class AbsentResource implements Resource {
   }
 
   /** The preceding `holdings` call has already tried to create the real resource. */
-  async start(signal: AbortSignal): Promise<Outcome> {
-    return this.#present?.start(signal) ?? fail(this.#problem, 'hard');
+  async start(signal: AbortSignal, hold?: HoldAgain): Promise<Outcome> {
+    return this.#present?.start(signal, hold) ?? fail(this.#problem, 'hard');
   }
 
   async stop(signal: AbortSignal, release?: ReleaseHoldings): Promise<Outcome> {

@@ -6,6 +6,7 @@ import type { Check } from '../../schemas/doctor.ts';
 import { type Finding, findingMaker } from '../../schemas/doctor.ts';
 import type { LeaseTiming } from '../../schemas/limits.ts';
 import type { DeclarationOf, ResourceDeclaration, ResourceKind } from '../../schemas/resources/index.ts';
+import type { NodeGroup } from '../../schemas/wire/reply.ts';
 import { type Systemd, tolerating } from '../system/index.ts';
 import { BASE_ENVIRONMENT } from './ocf/agents.ts';
 
@@ -25,6 +26,8 @@ export type Diagnosis = Partial<Record<Check, () => Finding[] | Promise<Finding[
 
 export interface DiagnosisContext {
   readonly timing: LeaseTiming;
+  /** The groups that this node may be asked to run. */
+  readonly groups: readonly NodeGroup[];
   /** Undefined if systemd is not running. */
   readonly systemd: Systemd | undefined;
   /** True if the node's policy allows the resource. Otherwise no program that it names may be executed. */
@@ -65,11 +68,13 @@ export function missingProgram(program: string, from: string, users: readonly Di
 }
 
 /** By path, or by name on the PATH of OCF agents. */
-export function isExecutable(name: string): boolean {
+export function findExecutable(name: string): string | undefined {
   const paths = name.startsWith('/') ? [name] : (BASE_ENVIRONMENT.PATH ?? '').split(':').map((at) => join(at, name));
   const refusals = ['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'];
-  return paths.some((path) => tolerating(refusals, () => accessSync(path, constants.X_OK), false) !== false);
+  return paths.find((path) => tolerating(refusals, () => accessSync(path, constants.X_OK), false) !== false);
 }
+
+export const isExecutable = (name: string): boolean => findExecutable(name) !== undefined;
 
 /** @returns the command that applies the settings (`name=value`) now and at every boot. */
 export function setSysctls(settings: readonly string[]): string {

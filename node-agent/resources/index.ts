@@ -1,6 +1,7 @@
 /** The types of resources that this agent can run. What a new one needs is listed in resource.ts. */
 import type { DeclarationOf, ResourceDeclaration, ResourceKind } from '../../schemas/resources/index.ts';
 import type { Addresses } from '../system/index.ts';
+import { compose, container } from './container/type.ts';
 import { drbd } from './drbd/type.ts';
 import { mount } from './mount/type.ts';
 import type { PromotionContext } from './ocf/promotable/instances.ts';
@@ -10,6 +11,7 @@ import type { Created, ResourceType } from './resource.ts';
 import { script } from './script/script.ts';
 import { service } from './service/type.ts';
 import { vip } from './vip/type.ts';
+import { vm } from './vm/type.ts';
 
 export { AbsentResource } from './absent.ts';
 export {
@@ -34,12 +36,16 @@ export { AGENT_UNIT, releaseUnits, unmanageUnits } from './service/drop-in.ts';
 export { holdersOf, isLeased } from './vip/place.ts';
 export { ROUTE_LIST } from './vip/type.ts';
 export { unmanageAddress } from './vip/unmanage.ts';
+export { mayProvidePath } from './workload/files.ts';
 
 const TYPES: { readonly [Type in ResourceKind]: ResourceType<DeclarationOf<Type>, PromotionContext> } = {
   vip,
   drbd,
   mount,
   service,
+  container,
+  compose,
+  vm,
   ocf,
   promote,
   script,

@@ -54,6 +54,19 @@ export function listPermission(
   return { list, entry, find };
 }
 
+/** A list of names, whose entries may contain `*`. @param what the subject in messages. @param valid the form of a name. */
+export function namedList(list: ListName, what: string, valid: RegExp) {
+  const problem = (name: string, written = name) =>
+    valid.test(name) ? undefined : `${JSON.stringify(written)} is not the name of a ${what}`;
+  return {
+    entryProblem: (entry: string) => problem(entry.replaceAll('*', 'x'), entry) ?? patternProblem(entry),
+    permission: (name: string): ListPermission => ({
+      ...listPermission(list, name, `${what} ${JSON.stringify(name)}`, (entry) => matches(entry, name)),
+      danger: problem(name),
+    }),
+  };
+}
+
 /** @returns why no pattern with `*` may match a value: it has unusual characters, or a path leads upwards. An exact entry may still allow it. */
 export function valueDanger(value: string): string | undefined {
   const bad = /[^A-Za-z0-9_./:@%+=,-]/.exec(value);

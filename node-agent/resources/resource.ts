@@ -82,6 +82,8 @@ export interface ResourceContext {
   isSource(address: string): boolean;
   /** True if an earlier resource may provide the device or interface that this one needs. Absent: it may. */
   mayBeProvided?(id: string): boolean;
+  /** As `mayBeProvided`, for one file or device. */
+  mayProvidePath?(id: string, path: string): boolean;
   /** The group's scripts, for `onStart` and `onStop`. Absent: the agent runs none. */
   readonly scripts?: Scripts;
   /** How long an address may live without being refreshed: what is left of the group's lease, in seconds. */
@@ -186,6 +188,8 @@ export type Probe =
       readonly ended?: boolean;
       /** The failure triggers no recovery, regardless of the resource's failure policy. */
       readonly ignored?: true;
+      /** As for a running resource: a part of it may still run. */
+      readonly holdsMore?: true;
     };
 
 /** A node's report on its replica. The caller adds the group and the resource. */
@@ -206,6 +210,9 @@ export interface ReplicaMonitor {
  * guard, which would kill those commands, has forgotten the holdings.
  */
 export type ReleaseHoldings = () => Promise<void>;
+
+/** Registers `holdings` with the guard again. For a start that learns its holdings on the way, before it uses them. */
+export type HoldAgain = () => Promise<Outcome>;
 
 /** Why resources of a group stop. `restart`: they start again here. */
 export type StopReason = 'stop' | 'failure' | 'restart';
@@ -228,7 +235,7 @@ export interface Resource {
   probe(options: ProbeOptions): Promise<Probe>;
   /** Called shortly before a likely start, to do slow work in advance. Changes nothing. */
   prepare?(): void;
-  start(signal: AbortSignal): Promise<Outcome>;
+  start(signal: AbortSignal, hold?: HoldAgain): Promise<Outcome>;
   /** Succeeds only with the proof that the resource is gone (`teardowns` of its `Kind`; docs/internals/safety.md). */
   stop(signal: AbortSignal, release?: ReleaseHoldings, why?: StopReason): Promise<Outcome>;
   /**
@@ -257,6 +264,8 @@ export interface Resource {
    * probe finds all of that state.
    */
   inherit?(before: Resource): void;
+  /** Takes the timeouts of a newer declaration of the same resource. */
+  redeclare?(newer: Resource): void;
   /**
    * Monitors a replica on every eligible node, with or without a lease: keeps it up and connected, never promotes it,
    * and calls `report` now and on every change. Absent if nothing runs on the other nodes.

@@ -113,6 +113,11 @@ export class Cgroups {
     return new GroupCgroup(this.root);
   }
 
+  /** For probe scripts and the clients of runtimes. A starting agent kills what is left there. No group has this name. */
+  probes(): GroupCgroup {
+    return this.group('.looks');
+  }
+
   group(name: string): GroupCgroup {
     return new GroupCgroup(join(this.root, cgroupName(name)));
   }
@@ -219,6 +224,14 @@ export class Cgroup {
     return [...all]
       .filter(([, name]) => name !== KEEPER_NAME)
       .map(([pid, name]) => (name === undefined ? `${pid}` : `${name} (${pid})`));
+  }
+
+  /** True if a cgroup with such a name, anywhere below this one, has processes. */
+  hasUnit(pattern: RegExp): boolean {
+    return subgroups(this.path).some((name) => {
+      const below = new Cgroup(join(this.path, name));
+      return hasProcesses(below.path) && (pattern.test(name) || below.hasUnit(pattern));
+    });
   }
 
   /** True if every process has one of these names. */

@@ -89,6 +89,7 @@ export class Systemd {
   readonly #log: Log;
   readonly #reloadMs: number;
   readonly #listeners = new Set<Listener>();
+  readonly #jobListeners = new Set<{ readonly units: RegExp; readonly notify: () => void }>();
   readonly #jobs = new Map<string, (result: JobResult) => void>();
   readonly #jobCollectors = new Set<Map<string, JobResult>>();
   #connection: DbusConnection | undefined;
@@ -252,6 +253,18 @@ export class Systemd {
     return () => this.#listeners.delete(listener);
   }
 
+  /** Calls back when a job of a matching unit has ended, or may have been missed. @returns a function that ends it. */
+  watchJobs(units: RegExp, notify: () => void): () => void {
+    const listener = { units, notify };
+    this.#jobListeners.add(listener);
+    // the root slice never changes; watching it keeps the connection open
+    const unwatch = this.watch('-.slice', (event) => event === 'lost' && notify());
+    return () => {
+      this.#jobListeners.delete(listener);
+      unwatch();
+    };
+  }
+
   /** On a bus the match stays until the connection ends: a few dozen bytes for each unit that was ever watched. */
   #match(connection: DbusConnection, path: string): void {
     connection
@@ -354,7 +367,8 @@ export class Systemd {
 
   #onSignal(signal: DbusMessage): void {
     if (signal.member === 'JobRemoved') {
-      const [, path, , result] = signal.body();
+      const [, path, unit, result] = signal.body();
+      for (const { units, notify } of [...this.#jobListeners]) if (units.test(String(unit))) notify();
       const job = String(path);
       for (const finished of this.#jobCollectors) finished.set(job, String(result));
       this.#jobs.get(job)?.(String(result));

@@ -9,6 +9,7 @@ import { promote } from './promote.ts';
 import { scripts, type WrittenScripts } from './script.ts';
 import { service } from './service.ts';
 import { vip } from './vip.ts';
+import { compose, container, vm } from './workloads.ts';
 
 export * from './common.ts';
 export { type Check, type Condition, conditionDanger, conditionText, type Need } from './conditions.ts';
@@ -25,7 +26,7 @@ export { type Route, type Rule, routeDanger, routeText, ruleDanger, ruleText } f
 export { readScripts, scriptNames } from './script.ts';
 
 /** The types that are keys of a resource in the document. A new type is added here. */
-const WRITTEN = { vip, drbd, mount, service, ocf, promote };
+const WRITTEN = { vip, drbd, mount, service, container, compose, vm, ocf, promote };
 /** `script` is declared by `onStart` and `onStop` of a group, not by an item of `resources`. */
 const KINDS = { ...WRITTEN, script: scripts };
 

@@ -59,7 +59,7 @@ export interface Remainder {
   /** In a few words: `Docker runs the container`. */
   readonly why: string;
   /** An equivalent resource type that the guard can remove, if any. */
-  readonly instead?: 'vip' | 'mount' | 'drbd' | 'service';
+  readonly instead?: 'vip' | 'mount' | 'drbd' | 'service' | 'container' | 'compose' | 'vm';
 }
 
 /**

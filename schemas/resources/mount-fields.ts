@@ -58,7 +58,7 @@ export function isBelow(directory: string, above: string): boolean {
 }
 
 /** Like the node's policy, accepts only absolute paths without `.`, `..` or characters that need quoting. */
-function pathProblem(path: string): string | undefined {
+export function pathProblem(path: string): string | undefined {
   if (!path.startsWith('/')) return 'is not an absolute path';
   const bad = /[^A-Za-z0-9_./:@%+=,-]/.exec(path);
   if (bad !== null)

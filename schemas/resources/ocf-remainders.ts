@@ -6,6 +6,7 @@ import type { Remainder } from './kind.ts';
 
 const container = (runtime: string): Remainder => ({ why: `${runtime} runs the container` });
 const machine: Remainder = { why: 'the hypervisor runs the virtual machine' };
+const domain: Remainder = { ...machine, instead: 'vm' };
 const address: Remainder = { why: 'the address stays', instead: 'vip' };
 const role: Remainder = { why: 'the resource stays up, and may be Primary', instead: 'drbd' };
 const target: Remainder = { why: 'the kernel keeps serving it' };
@@ -32,11 +33,11 @@ export const OCF_REMAINDERS: Readonly<Record<string, Remainder>> = {
   'heartbeat:nvmet-subsystem': target,
   'heartbeat:nvmet-namespace': target,
   'heartbeat:nvmet-port': target,
-  'heartbeat:docker': container('Docker'),
-  'heartbeat:docker-compose': container('Docker'),
+  'heartbeat:docker': { ...container('Docker'), instead: 'container' },
+  'heartbeat:docker-compose': { ...container('Docker'), instead: 'compose' },
   'heartbeat:rkt': container('systemd'),
   'heartbeat:ManageVE': container('OpenVZ'),
-  'heartbeat:VirtualDomain': machine,
+  'heartbeat:VirtualDomain': domain,
   'heartbeat:Xen': machine,
   'heartbeat:vmware': machine,
 };
@@ -61,6 +62,7 @@ const EXCLUSIVE: ReadonlyMap<Remainder, string> = new Map([
   [array, 'a disk'],
   [volumes, 'a disk'],
   [machine, 'a virtual machine'],
+  [domain, 'a virtual machine'],
 ]);
 const DISKS = new Set(['heartbeat:Filesystem', 'heartbeat:ZFS', 'heartbeat:crypt']);
 

@@ -129,7 +129,7 @@ export const AGENT: readonly Mutant[] = [
     name: 'hold-first/more',
     rule: 'O4',
     guard: 'further holdings of a running resource are registered with the guard when they are found',
-    edit: remove('operand 3'),
+    edit: remove('operand 2'),
     why: 'a unit that has opened a session by `su -` keeps running past its lease',
     check: [GROUP_TEST, 'holdings that a running resource gains are registered when a probe finds them'],
   },

@@ -31,6 +31,7 @@ async function diagnosed() {
   const resource = declare({ type: 'mount', device: disk, directory, fstype: 'ext4', fsck: 'auto', disk: 'local' });
   const diagnosis = diagnose([{ group: 'g', subject: 'g/data', resource }], {
     timing: LEASE_PROFILES.default,
+    groups: [],
     systemd: undefined,
     isAllowed: () => true,
     ownerOf: () => ({ is: 'nobody' }),

@@ -21,7 +21,7 @@ import { isDown } from './state.ts';
 
 export const sharedSystemd = new Systemd();
 
-const RUN_UNITS = '/run/systemd/system';
+export const RUN_UNITS = '/run/systemd/system';
 /** Sorts after the `override.conf` of `systemctl edit`: the last setting wins. */
 const FILE = 'zz-holdfast.conf';
 /** Stopped before the unit when the machine goes down, so that the group is taken down in its order. */
@@ -77,7 +77,7 @@ export function writeDropIn(unit: string, text: string, root = RUN_UNITS): boole
 
 export const writeUnitFile = (unit: string, text: string) => writeIfChanged(join(RUN_UNITS, unit), text);
 
-function writeIfChanged(path: string, text: string): boolean {
+export function writeIfChanged(path: string, text: string): boolean {
   if (tolerating(['ENOENT'], () => readFileSync(path, 'utf8'), undefined) === text) return false;
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(`${path}.new`, text, { mode: 0o644 });

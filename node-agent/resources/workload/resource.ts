@@ -1,0 +1,309 @@
+/**
+ * The driver of containers, Compose projects and libvirt domains. A start has two phases, and between them the guard is
+ * given the workload's cgroups. A forced stop kills those cgroups, so it does not depend on the runtime.
+ */
+import { formatDuration } from '../../../schemas/duration.ts';
+import { type DeclarationOf, kindOf } from '../../../schemas/resources/index.ts';
+import { aborted, anySignal, type Log, textOf, tolerating } from '../../system/index.ts';
+import type {
+  HoldAgain,
+  Holding,
+  OperationTimes,
+  Outcome,
+  Probe,
+  ProbeOptions,
+  Resource,
+  StartBlocker,
+} from '../resource.ts';
+import { fail, failedProbe, failure, probeError, timesWith } from '../resource.ts';
+import type { WorkloadMachine } from './machine.ts';
+import { Tracker } from './tracker.ts';
+import { firstDown, health, type Observed, presence } from './verdict.ts';
+import { type Instance, isActive, type Workload } from './workload.ts';
+
+export type WorkloadDeclaration = DeclarationOf<'container' | 'compose' | 'vm'>;
+
+/** The time for the runtime's kill after the stop timeout, and again for killing the cgroups. */
+const KILL_MS = 10_000;
+/** A guest that is still booting misses the power button, so a stop is requested repeatedly. */
+const REQUEST_AGAIN_MS = 5_000;
+/** The runtime's time for an answer once a process is known to have exited: only the exit code is missing. */
+const AFTER_EXIT_MS = 3_000;
+/** Below the limit of blocker polls, for which a timeout proves nothing. */
+const BLOCKER_MS = 4_000;
+const HEALTH_POLL_MS = 500;
+
+export interface WorkloadOptions {
+  readonly workload: Workload;
+  readonly machine: WorkloadMachine;
+  readonly log: Log;
+  /** Nothing is changed, not even a restart policy. */
+  readonly isPreflight: boolean;
+}
+
+export class WorkloadResource implements Resource {
+  readonly id: string;
+  readonly type: string;
+  progress = '';
+  #declared: WorkloadDeclaration;
+  readonly #workload: Workload;
+  readonly #machine: WorkloadMachine;
+  readonly #isPreflight: boolean;
+  readonly #tracker: Tracker;
+  /** The last answer of the runtime. */
+  #instances: readonly Observed[] = [];
+  /** The names of the required instances that have run since the start. */
+  #expected = new Set<string>();
+  /** The cgroups that were last handed to the guard. */
+  #held: readonly string[] = [];
+  /** Called when the running instances may have changed. */
+  readonly #watchers = new Set<() => void>();
+
+  constructor(declared: WorkloadDeclaration, { workload, machine, log, isPreflight }: WorkloadOptions) {
+    this.id = declared.id;
+    this.type = declared.type;
+    this.#declared = declared;
+    this.#workload = workload;
+    this.#machine = machine;
+    this.#isPreflight = isPreflight;
+    this.#tracker = new Tracker(workload, machine, log);
+  }
+
+  get #timeouts(): OperationTimes {
+    return timesWith(kindOf(this.#declared.type).times, this.#declared.times);
+  }
+
+  /** The document's stop timeout is the workload's; killing it comes on top. */
+  get times(): OperationTimes {
+    return { ...this.#timeouts, stopMs: this.#timeouts.stopMs + this.#timeouts.monitorMs + 2 * KILL_MS };
+  }
+
+  redeclare(newer: Resource): void {
+    if (newer instanceof WorkloadResource) this.#declared = newer.#declared;
+  }
+
+  inherit(before: Resource): void {
+    if (!(before instanceof WorkloadResource)) return;
+    this.#instances = before.#instances;
+    this.#expected = before.#expected;
+  }
+
+  async holdings(): Promise<readonly Holding[]> {
+    this.#held = this.#tracker.cgroups;
+    return this.#held.map((path) => ({ kind: 'cgroup', path }));
+  }
+
+  #limited(signal: AbortSignal, ms: number): AbortSignal {
+    return anySignal([signal, this.#machine.clock.limit(ms)]);
+  }
+
+  /** Leaves half of the monitor timeout for the case that the runtime does not answer. */
+  async #observe(signal: AbortSignal, ms = this.#timeouts.monitorMs / 2): Promise<readonly Observed[]> {
+    this.#instances = await this.#tracker.observeSettled(this.#limited(signal, ms));
+    for (const watcher of this.#watchers) watcher();
+    return this.#instances;
+  }
+
+  /** A required instance that ran at the last probe, and has no process now. */
+  get #exited(): Observed | undefined {
+    const { populated } = this.#tracker;
+    return this.#instances.find(
+      ({ runs, optional, cgroup }) => runs && optional !== true && cgroup !== undefined && !populated.includes(cgroup),
+    );
+  }
+
+  async probe({ recurring, signal }: ProbeOptions): Promise<Probe> {
+    try {
+      const instances = await this.#observe(signal, recurring && this.#exited ? AFTER_EXIT_MS : undefined).catch(
+        textOf,
+      );
+      if (typeof instances === 'string') return this.#probeCgroups(recurring, instances);
+      if (!recurring) {
+        this.#expected.clear();
+        const found = presence(instances, this.#tracker.starting);
+        if (found.state !== 'stopped' || this.#tracker.populated.length === 0) return found;
+        return failedProbe(`its runtime no longer lists these processes: ${this.#processNames()}`);
+      }
+      const found = this.#health(instances);
+      // mutant: workload/holds-more
+      const holdsMore = this.#tracker.cgroups.some((path) => !this.#held.includes(path));
+      return holdsMore && found.state !== 'stopped' ? { ...found, holdsMore } : found;
+    } catch (error) {
+      return probeError(error);
+    }
+  }
+
+  #health(instances: readonly Observed[]): Probe {
+    for (const { name, runs, optional } of instances) if (runs && optional !== true) this.#expected.add(name);
+    return health(instances, this.#expected);
+  }
+
+  /** A workload keeps running while its runtime hangs or restarts. */
+  #probeCgroups(recurring: boolean, problem: string): Probe {
+    // mutant: workload/unknown
+    if (this.#tracker.isUnknown) return failedProbe(problem);
+    if (this.#tracker.populated.length === 0 && !recurring) return { state: 'stopped' };
+    if (this.#tracker.populated.length === 0 || (recurring && this.#exited !== undefined))
+      return { ...failedProbe(`${this.#exited?.name ?? 'it'} has stopped, and ${problem}`), ended: true };
+    const found = presence(this.#instances, false);
+    const life = found.state === 'running' && found.life !== undefined ? { life: found.life } : {};
+    const starting = !recurring && this.#tracker.starting ? { isStarting: true as const } : {};
+    return { state: 'running', ...life, ...starting, warning: `it still runs, but ${problem}` };
+  }
+
+  async blocker(): Promise<StartBlocker | undefined> {
+    const signal = this.#machine.clock.limit(BLOCKER_MS);
+    const inspected = this.#isPreflight ? this.#workload.inspect(signal) : this.#tracker.observe(signal);
+    const instances = await inspected.catch(textOf);
+    if (typeof instances === 'string') return { reason: instances, passes: true };
+    const reason = await this.#refusal(instances, signal);
+    return reason === undefined ? undefined : { reason };
+  }
+
+  async #refusal(instances: readonly Instance[], signal: AbortSignal): Promise<string | undefined> {
+    return (await this.#workload.missing(instances, signal)) ?? unguardableIn(instances);
+  }
+
+  async start(cancelled: AbortSignal, hold: HoldAgain = async () => fail('there is no guard')): Promise<Outcome> {
+    const { startMs } = this.#timeouts;
+    const signal = this.#limited(cancelled, startMs);
+    this.#expected.clear();
+    try {
+      const launched = await this.#launch(signal, hold);
+      return launched.ok ? await this.#awaitHealth(signal) : launched;
+    } catch (error) {
+      if (cancelled.aborted) return fail('the start was cancelled');
+      if (!signal.aborted) return failure(error);
+      return fail(`it has not started within ${formatDuration(startMs)}: ${this.progress || textOf(error)}`);
+    } finally {
+      this.progress = '';
+    }
+  }
+
+  async #launch(signal: AbortSignal, hold: HoldAgain): Promise<Outcome> {
+    const [workload, tracker] = [this.#workload, this.#tracker];
+    let instances = await this.#observe(signal);
+    const isLaunched = instances.some(({ runs }) => runs) && !tracker.starting && firstDown(instances) === undefined;
+    if (isLaunched) return await hold();
+    const refusal = await this.#refusal(instances, signal);
+    if (refusal !== undefined) return fail(refusal, 'hard');
+    // the runtime ignores the start of an instance whose exit it has missed
+    const dead = instances.filter((one) => isActive(one) && !one.runs);
+    if (dead.length > 0) {
+      await workload.stop(dead, 0, signal);
+      instances = await this.#observe(signal);
+    }
+    tracker.starting = true;
+    await workload.create(instances, signal);
+    instances = await this.#observe(signal);
+    const unguardable = unguardableIn(instances);
+    if (unguardable !== undefined) return fail(unguardable, 'hard'); // mutant: workload/unguardable
+    const held = await hold(); // mutant: workload/hold-first
+    if (!held.ok) return held;
+    await tracker.launch(instances, signal);
+    tracker.starting = false;
+    return { ok: true };
+  }
+
+  async #awaitHealth(signal: AbortSignal): Promise<Outcome> {
+    for (; ; await this.#machine.clock.sleep(HEALTH_POLL_MS)) {
+      signal.throwIfAborted();
+      const instances = await this.#observe(signal);
+      const stray = instances.find(({ runs, cgroup = '' }) => runs && !this.#held.includes(cgroup));
+      if (stray !== undefined && stray.unguardable === undefined && stray.optional !== true)
+        return fail(
+          `${stray.name} runs in ${stray.cgroup}, which the guard was not given; a default cgroup parent of Docker has to be in /etc/docker/daemon.json`,
+          'hard',
+        );
+      const found = this.#health(instances);
+      if (found.state === 'failed') return fail(found.reason, found.severity);
+      const waiting = instances.find(({ state, optional }) => state === 'starting' && optional !== true);
+      if (waiting === undefined) return { ok: true };
+      this.progress = `waiting for the health check of ${waiting.name}`;
+    }
+  }
+
+  async stop(signal: AbortSignal): Promise<Outcome> {
+    const warning = await this.#shutDown(signal).catch((error: unknown) =>
+      this.#tracker.populated.length === 0 ? undefined : `it was killed: ${textOf(error)}`,
+    );
+    const killed = await this.forceStop(signal);
+    return killed.ok && warning !== undefined ? { ok: true, warning } : killed;
+  }
+
+  /** @returns a warning if the stop timed out. */
+  async #shutDown(signal: AbortSignal): Promise<string | undefined> {
+    const active = (await this.#observe(signal)).filter(isActive);
+    if (active.length === 0) return undefined;
+    const { stopMs } = this.#timeouts;
+    const grace = this.#limited(signal, stopMs);
+    const isRunning = async () => !(await this.#waitEmpty(REQUEST_AGAIN_MS, grace));
+    await this.#workload.stop(active, this.#declared.times.stopMs, grace).catch((error: unknown) => {
+      if (!grace.aborted) throw error;
+    });
+    // the shutdown is under way, so a later error is no reason to kill it
+    while ((await isRunning()) && !grace.aborted)
+      await this.#workload.stop(active, this.#declared.times.stopMs, grace).catch(() => undefined);
+    if (this.#tracker.populated.length === 0) return undefined;
+    // unlike SIGKILL, this lets QEMU flush its disks
+    await this.#workload.stop(active, 0, this.#limited(signal, KILL_MS)).catch(() => undefined);
+    return `it did not shut down within ${formatDuration(stopMs)}, and was killed`;
+  }
+
+  async forceStop(signal: AbortSignal): Promise<Outcome> {
+    try {
+      if (this.#tracker.isUnknown) await this.#observe(signal);
+      // the guard's method does not work for these
+      const unguardable = this.#instances.filter((one) => one.runs && one.unguardable !== undefined);
+      if (unguardable.length > 0) {
+        const left = (await this.#observe(signal)).filter(isActive);
+        await this.#workload.stop(left, 0, signal);
+      }
+      for (const path of this.#tracker.populated) this.#machine.cgroupAt(path).killNow(); // mutant: workload/kill
+      if (!(await this.#waitEmpty(KILL_MS, signal))) return fail(`${this.#processNames()} does not end after SIGKILL`);
+      this.#instances = [];
+      this.#expected.clear();
+      return { ok: true };
+    } catch (error) {
+      return failure(error);
+    }
+  }
+
+  async #waitEmpty(ms: number, signal: AbortSignal): Promise<boolean> {
+    const waits = this.#tracker.populated.map((path) => this.#machine.cgroupAt(path).waitEmpty(ms, signal));
+    await Promise.race([Promise.all(waits), aborted(signal)]);
+    return this.#tracker.populated.length === 0;
+  }
+
+  #processNames(): string {
+    return this.#tracker.populated.flatMap((path) => this.#machine.cgroupAt(path).processNames()).join(', ');
+  }
+
+  /** A new scope may be an instance that was started or recreated by hand, whatever the desired state. */
+  watch(changed: (what: string) => void, should: 'run' | 'be down' = 'run'): () => void {
+    const unwatchScopes = this.#machine.watchScopes(this.#workload.scopes, () =>
+      changed('its runtime started a scope'),
+    );
+    if (should === 'be down') return unwatchScopes;
+    let unwatchExits: (() => void)[] = [];
+    const follow = () => {
+      for (const unwatch of unwatchExits) unwatch();
+      const exited = () => changed('its last process has exited');
+      unwatchExits = this.#tracker.populated.flatMap((path) =>
+        tolerating(['ENOENT', 'ENODEV'], () => [this.#machine.cgroupAt(path).watchEmpty(exited)], []),
+      );
+    };
+    follow();
+    this.#watchers.add(follow);
+    if (this.#exited !== undefined) changed('its last process has exited');
+    return () => {
+      this.#watchers.delete(follow);
+      for (const unwatch of [unwatchScopes, ...unwatchExits]) unwatch();
+    };
+  }
+}
+
+function unguardableIn(instances: readonly Instance[]): string | undefined {
+  return instances.find((one) => one.unguardable !== undefined && (one.optional !== true || isActive(one)))
+    ?.unguardable;
+}
