@@ -25,7 +25,7 @@ describe('the configuration reference', () => {
   const keys = configurationKeys();
   /** Resource types and probe types: one of them is required, and none has a default. */
   const kinds =
-    /^groups\.NAME\.(?:resources\[\]\.(?:vip|mount|service|ocf|drbd|promote|check(?:\.(?:http|tcp|script))?)|needs\[\]\.(?:service|http|tcp|ping|interface|script))$/;
+    /^groups\.NAME\.(?:resources\[\]\.(?:vip|mount|service|container|compose|vm|ocf|drbd|promote|check(?:\.(?:http|tcp|script))?)|needs\[\]\.(?:service|http|tcp|ping|interface|script))$/;
   const isMapping = ({ shape }: { shape: string }) => shape === 'mapping with the keys below';
 
   it('explains every key (`.describe` in schemas/document/config.ts)', () => {

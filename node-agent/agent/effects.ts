@@ -207,7 +207,7 @@ export class Effects {
 
   /**
    * Called when all resources are down. O5: the lease is released only if the guard finds none of its holdings left.
-   * If the guard is proven dead, the agent's own probes suffice. Without either proof the lease is left to expire.
+   * If the guard is proven dead, the agent's own probes suffice. Otherwise the lease is not released.
    */
   async onDown(name: string, failure: Release['failure']): Promise<void> {
     const { keep, decide, guardedLeases, groups, log, onSettled } = this.#deps;

@@ -32,7 +32,7 @@ export type GroupContext = Pick<
   | 'everywhere'
   | 'isSource'
   | 'mayBeProvided'
-  | 'mayProvidePath'
+  | 'providersOf'
   | 'lifetimeSeconds'
   | 'isPreflight'
   | 'scripts'

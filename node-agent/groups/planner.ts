@@ -4,7 +4,7 @@ import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
 import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks.ts';
 import { follow as followCondition, probeOnce } from '../conditions/index.ts';
-import { groupEnvironment, mayProvidePath } from '../resources/index.ts';
+import { groupEnvironment, providersOf } from '../resources/index.ts';
 import type { GroupsDeps } from './deps.ts';
 import type { PlannedCheck } from './health-check.ts';
 import type { GroupContext, GroupMachine } from './machine.ts';
@@ -58,7 +58,7 @@ export class Planner {
         ...this.#contextOf(PREFLIGHT_GROUP, group.everywhere),
         isSource: (address) => isSourceIn(group, address),
         mayBeProvided: (id) => mayBeProvided([...others, ...request.groups], group.name, id),
-        mayProvidePath: (id, path) => mayProvidePath([...others, ...request.groups], group.name, id, path),
+        providersOf: (id) => providersOf([...others, ...request.groups], group.name, id),
         isPreflight: true,
       });
     const alternatives: PreflightDeps['alternatives'] = (declared) => machine.alternatives(declared);
@@ -90,7 +90,7 @@ export class Planner {
       ...(promotion === undefined ? {} : { promotion }),
       isSource: (address) => isSourceIn(declared(), address),
       mayBeProvided: (id) => mayBeProvided(groups(), group, id),
-      mayProvidePath: (id, path) => mayProvidePath(groups(), group, id, path),
+      providersOf: (id) => providersOf(groups(), group, id),
       lifetimeSeconds: () => lifetimeSeconds(group),
       scripts: {
         find: (name) => policy.script(name),

@@ -36,7 +36,7 @@ export { AGENT_UNIT, releaseUnits, unmanageUnits } from './service/drop-in.ts';
 export { holdersOf, isLeased } from './vip/place.ts';
 export { ROUTE_LIST } from './vip/type.ts';
 export { unmanageAddress } from './vip/unmanage.ts';
-export { mayProvidePath } from './workload/files.ts';
+export { providersOf } from './workload/providers.ts';
 
 const TYPES: { readonly [Type in ResourceKind]: ResourceType<DeclarationOf<Type>, PromotionContext> } = {
   vip,

@@ -82,8 +82,8 @@ export interface ResourceContext {
   isSource(address: string): boolean;
   /** True if an earlier resource may provide the device or interface that this one needs. Absent: it may. */
   mayBeProvided?(id: string): boolean;
-  /** As `mayBeProvided`, for one file or device. */
-  mayProvidePath?(id: string, path: string): boolean;
+  /** The resources that may provide what this one needs. Absent: none. */
+  providersOf?(id: string): Providers;
   /** The group's scripts, for `onStart` and `onStop`. Absent: the agent runs none. */
   readonly scripts?: Scripts;
   /** How long an address may live without being refreshed: what is left of the group's lease, in seconds. */
@@ -91,6 +91,13 @@ export interface ResourceContext {
   /** Set for a preflight: `create` changes nothing, not even a unit's settings in systemd. */
   readonly isPreflight?: true;
   readonly log: Log;
+}
+
+export interface Providers {
+  /** Those before it in its group. */
+  readonly earlier: readonly ResourceDeclaration[];
+  /** Those of the other groups, with which its own may be colocated. */
+  readonly others: readonly ResourceDeclaration[];
 }
 
 export interface Scripts {

@@ -146,6 +146,9 @@ function resourceOf(soundness: number): fc.Arbitrary<ResourceDeclaration> {
         return routing.map((more) => ({ ...vip, ...more }));
       }),
     fc.tuple(fc.record(common), scripts).map(([one, names]) => ({ type: 'script' as const, ...one, ...names })),
+    fc.record({ type: fc.constant('container' as const), ...common, name: fuzzed(...drbdName) }),
+    fc.record({ type: fc.constant('compose' as const), ...common, path: fuzzed(...directory) }),
+    fc.record({ type: fc.constant('vm' as const), ...common, domain: fuzzed(...drbdName) }),
     fc.record({ type: fc.constant('drbd' as const), ...common, resource: fuzzed(...drbdName) }),
     fc.record({
       type: fc.constant('mount' as const),

@@ -5,7 +5,7 @@
 import { realpath } from 'node:fs/promises';
 import type { BareOf } from '../../../schemas/resources/index.ts';
 import { aborted, textOf } from '../../system/index.ts';
-import { firstMissing, type IsProvided, isMissing } from '../workload/files.ts';
+import { firstMissing, type IsProvided, isMissing } from '../workload/providers.ts';
 import type { RuntimeContext } from '../workload/type.ts';
 import { isActive, UnansweredError, type Workload } from '../workload/workload.ts';
 import { type ComposeModel, ComposeProject } from './compose-project.ts';

@@ -1,6 +1,6 @@
 /** One existing container of Docker or Podman. */
 import type { BareOf } from '../../../schemas/resources/index.ts';
-import { firstMissing } from '../workload/files.ts';
+import { firstMissing } from '../workload/providers.ts';
 import type { RuntimeContext } from '../workload/type.ts';
 import { isActive, type Workload } from '../workload/workload.ts';
 import { docker } from './docker.ts';

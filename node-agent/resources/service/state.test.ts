@@ -25,6 +25,11 @@ for (const [what, change, expected] of [
   ['an enabled unit', { file: 'enabled' }, /systemctl disable a\.service/],
   ['a unit enabled until the next boot', { file: 'enabled-runtime' }, undefined],
   ['a unit started by a script in /etc/init.d', { file: 'generated', wantedBy: ['b.target'] }, /; systemctl disable a/],
+  [
+    'a Quadlet unit with an [Install] section',
+    { file: 'generated', wantedBy: ['b.target'], source: '/etc/containers/systemd/a.container' },
+    /; remove the \[Install\] section from \/etc\/containers\/systemd\/a\.container;/,
+  ],
   ['a unit that a target starts', { wantedBy: ['b.service', 'multi-user.target'] }, /is started by multi-user\.target/],
   ['a oneshot', { type: 'oneshot' }, /RemainAfterExit/],
   ['a oneshot that remains', { type: 'oneshot', remainAfterExit: true }, undefined],

@@ -77,6 +77,11 @@ function bootProblem(unit: string, state: UnitState): UnitProblem | undefined {
   const disable = `systemctl disable ${shellWord(unit)}`;
   if (state.file === 'enabled') return { what: `${unit} is enabled at boot: ${starts}`, fix: disable };
   const [by] = state.wantedBy.filter(isTarget);
+  if (by !== undefined && /\.(?:container|pod|kube)$/.test(state.source))
+    return {
+      what: `${unit} is enabled at boot, by Quadlet: ${starts}`,
+      fix: `remove the [Install] section from ${state.source}; then systemctl daemon-reload`,
+    };
   if (by !== undefined && state.file === 'generated')
     return { what: `${unit} is enabled at boot, as a script in /etc/init.d: ${starts}`, fix: disable };
   if (by !== undefined)

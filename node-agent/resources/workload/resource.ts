@@ -39,6 +39,8 @@ export interface WorkloadOptions {
   readonly log: Log;
   /** Nothing is changed, not even a restart policy. */
   readonly isPreflight: boolean;
+  /** True if a group starts the runtime, which is then down on a standby. */
+  readonly isRuntimeProvided?: () => boolean;
 }
 
 export class WorkloadResource implements Resource {
@@ -49,6 +51,7 @@ export class WorkloadResource implements Resource {
   readonly #workload: Workload;
   readonly #machine: WorkloadMachine;
   readonly #isPreflight: boolean;
+  readonly #isRuntimeProvided: WorkloadOptions['isRuntimeProvided'];
   readonly #tracker: Tracker;
   /** The last answer of the runtime. */
   #instances: readonly Observed[] = [];
@@ -59,13 +62,17 @@ export class WorkloadResource implements Resource {
   /** Called when the running instances may have changed. */
   readonly #watchers = new Set<() => void>();
 
-  constructor(declared: WorkloadDeclaration, { workload, machine, log, isPreflight }: WorkloadOptions) {
+  constructor(
+    declared: WorkloadDeclaration,
+    { workload, machine, log, isPreflight, isRuntimeProvided }: WorkloadOptions,
+  ) {
     this.id = declared.id;
     this.type = declared.type;
     this.#declared = declared;
     this.#workload = workload;
     this.#machine = machine;
     this.#isPreflight = isPreflight;
+    this.#isRuntimeProvided = isRuntimeProvided;
     this.#tracker = new Tracker(workload, machine, log);
   }
 
@@ -155,7 +162,8 @@ export class WorkloadResource implements Resource {
     const signal = this.#machine.clock.limit(BLOCKER_MS);
     const inspected = this.#isPreflight ? this.#workload.inspect(signal) : this.#tracker.observe(signal);
     const instances = await inspected.catch(textOf);
-    if (typeof instances === 'string') return { reason: instances, passes: true };
+    if (typeof instances === 'string')
+      return this.#isRuntimeProvided?.() === true ? undefined : { reason: instances, passes: true };
     const reason = await this.#refusal(instances, signal);
     return reason === undefined ? undefined : { reason };
   }
