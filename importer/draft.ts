@@ -54,9 +54,16 @@ export type WrittenNeed = NonNullable<WrittenRules['needs']>[number];
 /** The `failback` of a group that the old cluster moved back at once. */
 export const FAILBACK = '1m';
 
+/** What each node of a group needs for a resource, after the old cluster manager has stopped managing it. */
+export interface Setup {
+  readonly why: string;
+  readonly commands: readonly string[];
+}
+
 export interface DraftResource {
   readonly written: WrittenResource;
   readonly comment?: string | undefined;
+  readonly setup?: Setup | undefined;
   /** The ids in the old cluster: of the primitive, and of its clone if it has one. */
   readonly old: readonly string[];
   readonly at: Span;

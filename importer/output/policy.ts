@@ -119,7 +119,7 @@ function allowedLines(groups: readonly GroupConfig[]): string[] {
     ...(resources.some(mayBeForeign) ? text.linesOf('vip') : []),
     ...(resources.every(mayRoute) ? [] : text.linesOf('route')),
     ...text.linesOf('mount'),
-    ...text.linesOf('service'),
+    ...(['service', 'container', 'compose', 'vm'] as const).flatMap((list) => text.linesOf(list)),
     ...(groups.every(mayProbe) ? [] : text.linesOf('check')),
     ...text.linesOf('ocf'),
   ];

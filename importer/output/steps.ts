@@ -45,6 +45,7 @@ export function instructionsOf(draft: Draft, groups: readonly DraftGroup[], conf
       ...installations(draft.files, config),
       ...units(draft.files, config),
       ...draft.steps.map(({ why, command }) => ({ nodes: config.nodes, why, commands: command?.split('\n') ?? [] })),
+      ...setups(groups, config),
       ...drbd,
       ...before,
     ],
@@ -64,6 +65,15 @@ function leftOut(groups: readonly DraftGroup[]): Instruction[] {
   const names = groups.filter((group) => group.leftOut !== undefined).map(({ name }) => name);
   const why = `First repair the left-out groups (${someOf(names, ', ')}): nothing runs them once the old cluster manager has stopped`;
   return names.length === 0 ? [] : [{ why, commands: [] }];
+}
+
+function setups(groups: readonly DraftGroup[], config: Config): Instruction[] {
+  return groups.flatMap(({ name, resources, leftOut }) => {
+    const nodes = leftOut === undefined ? config.groups[name]?.on : undefined;
+    return nodes === undefined
+      ? []
+      : resources.flatMap(({ setup }) => (setup === undefined ? [] : { nodes, ...setup }));
+  });
 }
 
 function installations(files: readonly DraftFile[], { nodes }: Config): Instruction[] {

@@ -95,10 +95,11 @@ function membersOf(promoter: Promoter, group: string, context: Context): Members
     if (made.is === 'impossible') members.missing ??= made.why;
     if (made.is !== 'carried') continue;
     if (made.isWrapped) members.unguarded ??= `the guard cannot take ${made.old} away`;
-    const { written, comment, old } = made;
+    const { written, comment, setup, old } = made;
     members.resources.push({
       written: made.isAgent ? { ...written, id: ids.take(old) } : written,
       comment,
+      setup,
       old: [old],
       at,
     });

@@ -85,6 +85,14 @@ test('empty parameters are omitted, and the steps stop drbd-reactor’s targets'
   match(steps.join('\n'), /^systemctl stop 'drbd-services@my\\x2ddisk.target'$/m);
 });
 
+test('a named container is created after the promoters have stopped, and an unnamed one keeps its agent', () => {
+  const start = 'start = ["ocf:heartbeat:podman a image=shop name=shop", "ocf:heartbeat:podman b image=mail"]';
+  const { groups, steps } = run([promoter(start)]);
+  const [, named, unnamed] = groups.wiki.resources;
+  deepEqual([named.container, unnamed.ocf.agent], [{ name: 'shop', engine: 'podman' }, 'heartbeat:podman']);
+  match(steps.join('\n'), /^systemctl stop .*podman create --name=shop --pull=never shop$/ms);
+});
+
 test('corrupted input gives an ImportError or a verdict for every line', () => {
   survivesCorruption(
     importReactor,

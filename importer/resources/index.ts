@@ -5,6 +5,8 @@ import { isTimer, readServiceOrTimer } from '../../schemas/resources/unit-name.t
 import { keywordMap } from '../collections.ts';
 import { byBoolean, IS_DEFAULT, judgeBy } from '../settings.ts';
 import { fromAddressAgent } from './address.ts';
+import { fromComposeAgent, fromContainerAgent } from './container.ts';
+import { fromDomainAgent } from './domain.ts';
 import { fromFilesystemAgent } from './filesystem.ts';
 import {
   type AgentCall,
@@ -50,6 +52,9 @@ export function fromAgent(call: AgentCall): Translation {
   if (provider !== 'heartbeat') return asAgent(call);
   if (type === 'IPaddr' || type === 'IPaddr2' || type === 'IPv6addr') return fromAddressAgent(call);
   if (type === 'Filesystem') return fromFilesystemAgent(call);
+  if (type === 'docker' || type === 'podman') return fromContainerAgent(call, type);
+  if (type === 'docker-compose') return fromComposeAgent(call);
+  if (type === 'VirtualDomain') return fromDomainAgent(call);
   if (type === 'LVM-activate' && /^(?:lvmlockd|clvmd)$/.test(parameterOf(call, 'vg_access_mode') ?? ''))
     return impossible(call, 'its volume group needs a lock manager: change it to vg_access_mode=system_id');
   return asAgent(call);

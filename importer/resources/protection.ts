@@ -2,6 +2,7 @@
 import { readMountLine } from '../../schemas/resources/mount-fields.ts';
 import { remainderOf } from '../../schemas/resources/ocf-remainders.ts';
 import type { DraftResource, Finding, WrittenResource } from '../draft.ts';
+import { isWorkload } from './translation.ts';
 
 /** Agents, of whatever provider, that hold a disk or run a guest, and that `remainderOf` does not know. */
 const HOLDS_STORAGE =
@@ -57,6 +58,11 @@ export function protection(
       const what = `fence: ${fence}, because the guard cannot stop it (${left}): an unresponsive node ${effect}`;
       findings.push({ at, old, verdict: 'differently', what });
     }
+    if (written.vm !== undefined) {
+      why ??= `the disks of ${written.vm} may be shared`;
+      const what = `fence: ${fence}, because the guest’s disks may be on shared storage: a hung node ${effect}. Remove it only if they are all on DRBD`;
+      findings.push({ at, old, verdict: 'differently', what });
+    }
     const fields = typeof written.mount === 'string' ? readMountLine(written.mount) : written.mount;
     if (fields === undefined || 'detail' in fields || fields.device.startsWith('/dev/drbd')) return resource;
     if (hasVolumesOnDrbd && isLogicalVolume(fields.device)) {
@@ -92,10 +98,13 @@ function mountsShare({ ocf }: WrittenResource): boolean {
 }
 
 /**
- * A configuration does not show where a service writes: /etc/fstab may mount its data from a server.
+ * A configuration does not show where a service writes: /etc/fstab may mount its data from a server. A container
+ * may mount a network volume by itself.
  * @param isOnDrbd DRBD's own fencing protects the data of units and of the standard agents.
  */
-function mayWriteSharedData({ ocf, service, promote }: WrittenResource, isOnDrbd: boolean): boolean {
+function mayWriteSharedData(written: WrittenResource, isOnDrbd: boolean): boolean {
+  const { ocf, service, promote } = written;
+  if (isWorkload(written)) return true;
   if (ocf === undefined) return promote !== undefined || (service !== undefined && !isOnDrbd);
   return remainderOf(ocf.agent, {}) !== 'nothing' && !(isOnDrbd && ocf.agent.startsWith('heartbeat:'));
 }

@@ -1,6 +1,6 @@
 /** The input and result of translating one resource. */
-import { type Finding, findingOf, type Judgement, overUnless, type WrittenResource } from '../draft.ts';
-import type { Judge } from '../settings.ts';
+import { type Finding, findingOf, type Judgement, overUnless, type Setup, type WrittenResource } from '../draft.ts';
+import { IS_DEFAULT, type Judge } from '../settings.ts';
 import type { Span } from '../source.ts';
 
 export interface Parameter {
@@ -15,13 +15,22 @@ export interface AgentCall {
   readonly type: string;
   /** Names are unique. */
   readonly params: readonly Parameter[];
+  /** OCF_RESOURCE_INSTANCE, if it is known. */
+  readonly instance?: string | undefined;
+  /** Why a container or guest must keep its agent, whatever its parameters. */
+  readonly keepsAgent?: string | undefined;
   /** The statement in a few words, for the report. */
   readonly old: string;
   readonly at: Span;
 }
 
 export type Translation = { readonly findings: readonly Finding[] } & (
-  | { readonly is: 'carried'; readonly written: WrittenResource; readonly comment?: string | undefined }
+  | {
+      readonly is: 'carried';
+      readonly written: WrittenResource;
+      readonly comment?: string | undefined;
+      readonly setup?: Setup;
+    }
   /** The resource is obsolete, or Holdfast has a built-in replacement. */
   | { readonly is: 'dropped' }
   /** Dependents must not run. `why` completes "the group lacks …". */
@@ -70,4 +79,22 @@ export function asAgent(call: AgentCall, ...differences: string[]): Carried {
   const ocf = given.length === 0 ? { agent } : { agent, params };
   const made = carried(call, { ocf }, overUnless(`ocf: ${agent}`, differences));
   return withParameters(made, call, ({ value }) => (value.trim() === '' ? ['differently', what] : 'translated'));
+}
+
+type WorkloadType = 'container' | 'compose' | 'vm';
+
+export const isWorkload = ({ container, compose, vm }: WrittenResource) => (container ?? compose ?? vm) !== undefined;
+
+/** Keeps the OCF agent of a container or guest, and reports why it does not get its own type. */
+export function asAgentInstead(call: AgentCall, type: WorkloadType, why: string): Carried {
+  return asAgent(call, `not \`${type}\`, because ${why}`);
+}
+
+/** @returns `made` with the verdicts on the parameters, or the OCF agent if a parameter is `not possible`. */
+export function asWorkload(call: AgentCall, type: WorkloadType, made: Carried, judge: Judge): Carried {
+  if (call.keepsAgent !== undefined) return asAgentInstead(call, type, call.keepsAgent);
+  const judged = withParameters(made, call, (one) => (one.value.trim() === '' ? IS_DEFAULT : judge(one)));
+  const obstacles = judged.findings.filter(({ verdict }) => verdict === 'not possible');
+  const reasons = obstacles.map(({ old, what }) => `of ${old} (${what})`);
+  return reasons.length === 0 ? judged : asAgentInstead(call, type, reasons.join(' and '));
 }

@@ -11,6 +11,7 @@ import { parsePolicy } from '../../node-agent/policy/file.ts';
 const EXAMPLES = [
   { name: 'cib', kind: 'pacemaker', args: './cib.xml' },
   { name: 'crmsh', kind: 'pacemaker', args: './cluster.crm' },
+  { name: 'workloads', kind: 'pacemaker', args: './cluster.crm' },
   { name: 'pcs-script', kind: 'pacemaker', args: './setup.sh' },
   { name: 'pcs-config', kind: 'pacemaker', args: './config.txt', notPossible: ['location from-2030'] },
   { name: 'keepalived', kind: 'keepalived', args: '--node alice=./alice.conf --node bob=./bob.conf' },

@@ -18,7 +18,7 @@ import { type Part, Parts } from './parts.ts';
 import { orderNodes } from './placement.ts';
 import { powerOf } from './power.ts';
 import { phaseOf, relate } from './relations.ts';
-import { translationOf } from './resource.ts';
+import { BUNDLE_ADVICE, translationsOf } from './resource.ts';
 import { ofCluster } from './settings.ts';
 import { valueIn } from './values.ts';
 
@@ -81,7 +81,7 @@ function clusterOf(configuration: Configuration, given: Given): Cluster {
   const { nodes, findings } = nodesOf(configuration, given, remote);
   narrowClones(configuration, parts);
   const context = { nodes: nodes.length, constrained: new Set(configuration.constraints.flatMap(resourcesIn)) };
-  const translations = new Map(parts.all.map((part) => [part, translationOf(part, context)]));
+  const translations = translationsOf(parts.all, context);
   const cluster = { configuration, nodes, remote, parts, translations, findings, scripts: new Map() };
   return { ...cluster, power: powerOf(cluster) };
 }
@@ -95,8 +95,7 @@ function inReadingOrder(plans: readonly Plan[]): Plan[] {
 
 function ofEmptyOrBundle(resource: Resource): Finding[] {
   const statement = { at: resource.at, old: `${resource.kind} ${resource.id}` };
-  const what = 'start the container by a systemd unit, and write `service` for it';
-  if (resource.kind === 'bundle') return [{ ...statement, verdict: 'not possible', what }];
+  if (resource.kind === 'bundle') return [{ ...statement, verdict: 'not possible', what: BUNDLE_ADVICE }];
   const inner = resource.kind === 'clone' ? resource.child : resource;
   return inner.kind === 'group' && inner.members.length === 0
     ? [{ ...statement, verdict: 'not needed', what: 'it is empty' }]

@@ -51,7 +51,9 @@ export function resourcesOf(cluster: Cluster, plans: Plans, plan: Plan, stopFenc
       part.runs === 'role' ? [primitive] : isPromotable && written.ocf?.promotable !== 'all' ? [] : [wrapper];
     const old = new Set([own, ...others].flatMap((one) => one?.id ?? []));
     const whole = { ...written, ...(written.service === id ? {} : { id }), ...operations.keys };
-    return [{ written: whole, old: [...old], at: primitive.at, comment: translation.comment }];
+    return [
+      { written: whole, old: [...old], at: primitive.at, comment: translation.comment, setup: translation.setup },
+    ];
   });
   return { resources, findings };
 }
@@ -130,6 +132,7 @@ function ofClone(clone: Clone, part: Part, plan: Plan | undefined): PlacementJud
 const USES_RESOURCE_ID = keywordMap({
   'anything Pure-FTPd mysql-proxy kamailio': 'pidfile',
   'AoEtarget corosync-qnetd': 'pid',
+  'docker podman': 'name',
   'azure-lb gcp-ilb iSCSILogicalUnit lxc nfsnotify sfex': '',
 });
 

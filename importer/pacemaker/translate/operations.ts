@@ -21,7 +21,7 @@ import {
 } from '../../draft.ts';
 import { plainName } from '../../names.ts';
 import { canFence } from '../../power/index.ts';
-import { isFalse } from '../../resources/index.ts';
+import { isFalse, isWorkload } from '../../resources/index.ts';
 import { byBoolean, byValue, IS_DEFAULT, type Judge, judgeBy, type Outcome } from '../../settings.ts';
 import { type Configuration, type Operation, type Pair, type Primitive, parseScore } from '../model.ts';
 import type { Cluster, Plan } from './cluster.ts';
@@ -42,6 +42,9 @@ const ON_FAIL = keywordMap<Keys['onFail']>({
 const ACTIONS = wordSet('start stop monitor promote demote notify migrate_to migrate_from');
 /** Agents list these in their metadata, and `pcs` copies them. */
 const UNUSED_ACTIONS = wordSet('reload reload-agent restart recover status meta-data validate-all methods');
+
+/** From the metadata of the container agents. Without a stop timeout, the engine kills a container after 10 s. */
+const ADVISED_CONTAINER_STOP_MS = 90_000;
 
 const isDuration = (value: string): Outcome | undefined => (durationOf(value) === undefined ? undefined : 'translated');
 
@@ -102,7 +105,7 @@ export class Operations {
     );
     const [deep] = monitors.filter((one) => levelOf(one) > 0).toSorted((a, b) => levelOf(b) - levelOf(a));
     // A promoted instance's monitor does not exit with 0, so it cannot be a check.
-    const isPlain = written.drbd === undefined && written.ocf?.promotable === undefined;
+    const isPlain = written.drbd === undefined && written.ocf?.promotable === undefined && !isWorkload(written);
     this.script = deep && isPlain ? deepMonitorOf(part.primitive, levelOf(deep), intervalOf(deep)) : undefined;
     this.#deep = this.script && deep;
     this.keys = { ...this.#times(), check: this.#check(), ...this.#failures(parts) };
@@ -130,15 +133,25 @@ export class Operations {
   #timed(): readonly Action[] {
     const { ocf, service, mount } = this.#written;
     if (ocf?.promotable !== undefined) return ['start', 'stop', 'monitor', 'promote', 'demote'];
-    if (ocf !== undefined || service !== undefined) return ['start', 'stop', 'monitor'];
+    if (ocf !== undefined || service !== undefined || isWorkload(this.#written)) return ['start', 'stop', 'monitor'];
     return mount === undefined ? [] : ['start', 'stop'];
   }
 
+  /** The type's default timeout, where a shorter one from Pacemaker would change the behaviour. Otherwise 0. */
+  #leastMs(action: Action): number {
+    const { mount, container, compose } = this.#written;
+    if (mount !== undefined) return OPERATION_TIMES.mount.startMs;
+    // A start also waits for health checks, and a stop timeout would override the grace periods of a Compose file.
+    if (action === 'start' && (container ?? compose) !== undefined) return OPERATION_TIMES.container.startMs;
+    return action === 'stop' && compose !== undefined ? OPERATION_TIMES.container.stopMs : 0;
+  }
+
   #times(): Pick<Keys, 'timeouts' | 'interval'> {
-    const least = this.#written.mount === undefined ? 0 : OPERATION_TIMES.mount.startMs;
+    const hasAdvisedStop = this.#written.container !== undefined && this.#part.primitive.advisedOperations === true;
     const timeouts = this.#timed().flatMap((action) => {
-      const ms = durationOf(this.#value(action, 'timeout')?.value) ?? 0;
-      return ms > least ? [[action, within(ms, 1)] as const] : [];
+      const advisedMs = hasAdvisedStop && action === 'stop' ? ADVISED_CONTAINER_STOP_MS : 0;
+      const ms = durationOf(this.#value(action, 'timeout')?.value) ?? advisedMs;
+      return ms > this.#leastMs(action) ? [[action, within(ms, 1)] as const] : [];
     });
     const monitor = this.#timed().includes('monitor') ? this.#monitor : undefined;
     return {
@@ -208,7 +221,7 @@ export class Operations {
     if (operation === this.#deep)
       return ['differently', `a \`check\`: the policy script ${this.script?.name} calls the agent at this level`];
     if (name === 'migrate_to' || name === 'migrate_from')
-      return ['not needed', 'a move stops the resource and starts it'];
+      return ['not needed', 'there is no live migration: a move stops the resource and starts it'];
     if (drbd !== undefined || vip !== undefined)
       return ['not needed', 'Holdfast manages this resource natively, and the kernel reports every change'];
     if (name === 'monitor' && mount !== undefined) return ['not needed', 'Holdfast monitors a mount natively'];
@@ -228,6 +241,7 @@ export class Operations {
   #ofValue(operation: Operation, name: string, value: string): Outcome {
     if ((name === 'timeout' || name === 'interval') && (durationOf(value) ?? 0) > MAX_OPERATION_MS)
       return ['differently', `it is shortened to the maximum of ${formatDuration(MAX_OPERATION_MS)}`];
+    if (name === 'OCF_CHECK_LEVEL' && isWorkload(this.#written)) return ['not needed', 'the agent has no check levels'];
     if (name === 'OCF_CHECK_LEVEL' && Number(value) > 0 && (operation.name !== 'monitor' || this.#deep === undefined))
       return ['not possible', 'this operation runs at level 0: write the deeper test as a `check` of the resource'];
     if (name !== 'on-fail') return 'translated';

@@ -1,8 +1,9 @@
 /** Chooses the resource type for one part, or explains why there is none. */
 
 import { agentExclusivity } from '../../../schemas/resources/ocf-remainders.ts';
+import { composeLocation } from '../../../schemas/resources/workloads.ts';
 import { keywordMap } from '../../collections.ts';
-import { type Finding, findingOf } from '../../draft.ts';
+import { type Finding, findingOf, type WrittenResource } from '../../draft.ts';
 import {
   type AgentCall,
   type Carried,
@@ -13,6 +14,8 @@ import {
   impossible,
   isDrbdAgent,
   isFalse,
+  isTrue,
+  isWorkload,
   type Translation,
   withParameters,
 } from '../../resources/index.ts';
@@ -47,14 +50,35 @@ export interface Context {
   readonly constrained: ReadonlySet<string>;
 }
 
-export function translationOf(part: Part, context: Context): Translation {
+export const BUNDLE_ADVICE =
+  'create its container on each node with the service as its command, and write `container` for it';
+
+export function translationsOf(parts: readonly Part[], context: Context): Map<Part, Translation> {
+  const translations = new Map(parts.map((part) => [part, translationOf(part, context)]));
+  const byWorkload = Map.groupBy(translations, ([, one]) =>
+    one.is === 'carried' && isWorkload(one.written) ? workloadKey(one.written) : undefined,
+  );
+  // A document names each container, project and domain once.
+  for (const [key, same] of byWorkload)
+    if (key !== undefined && same.length > 1)
+      for (const [part] of same)
+        translations.set(part, translationOf(part, context, 'another resource would get the same name'));
+  return translations;
+}
+
+function workloadKey({ container, compose, vm }: WrittenResource): string {
+  const name = typeof container === 'object' ? container.name : container;
+  return JSON.stringify([name, compose && composeLocation(compose).directory, vm]);
+}
+
+/** @param keepsAgent as in `AgentCall`. */
+function translationOf(part: Part, context: Context, keepsAgent?: string): Translation {
   const { primitive, wrapper } = part;
   const { id, standard, provider = 'heartbeat', type, at } = primitive;
   const statement = { old: `primitive ${id}`, at };
   // `powerOf` judges stonith devices.
   if (standard === 'stonith') return { is: 'dropped', findings: [] };
-  if (wrapper?.kind === 'bundle')
-    return impossible(statement, 'it runs in a bundle: start the container by a systemd unit, and write `service`');
+  if (wrapper?.kind === 'bundle') return impossible(statement, `it runs in a bundle: ${BUNDLE_ADVICE}`);
   if (isSensor(primitive)) return { is: 'dropped', findings: ofPairs(paramsOf(part), judgeSensorParameter) };
   if (type.startsWith('azure-events')) {
     const what = 'scheduled events no longer drain a node: run `holdfast node drain` before planned maintenance';
@@ -83,7 +107,15 @@ export function translationOf(part: Part, context: Context): Translation {
 
   const { params, findings } = parametersOf(part);
   // ocf:pacemaker:Dummy is uninstalled with Pacemaker, so use ocf:heartbeat:Dummy.
-  const call = { ...statement, provider: isDummy ? 'heartbeat' : provider, type, params };
+  const call = {
+    ...statement,
+    provider: isDummy ? 'heartbeat' : provider,
+    type,
+    params,
+    // The instances of a unique clone are numbered.
+    instance: isTrue(valueIn(wrapper?.meta ?? [], 'globally-unique')) ? undefined : id,
+    keepsAgent: valueIn(primitive.meta, 'remote-node') === undefined ? keepsAgent : 'it is a guest node',
+  };
   const [ruled] = findings;
   if (ruled !== undefined) return { is: 'impossible', why: `${statement.old}: ${ruled.what}`, findings };
   const made = fromAgent(call);

@@ -136,7 +136,10 @@ const INHERITED: Settings = {
     'not needed',
     'a failed node is retried automatically; with migration-threshold it is `failures.window`',
   ]),
-  'allow-migrate': byBoolean(['differently', 'a planned move stops the resource and starts it on the other node'], OFF),
+  'allow-migrate': byBoolean(
+    ['differently', 'there is no live migration: a move stops the resource and starts it, so a guest reboots'],
+    OFF,
+  ),
   'allow-unhealthy-nodes': ['not needed', 'it applies only with node-health-strategy'],
   critical: byBoolean(IS_DEFAULT, [
     'differently',
