@@ -9,6 +9,7 @@ import { testCluster } from '../../node-agent/link/testing/cluster.ts';
 import { joinRequest } from '../../node-agent/link/testing/join.ts';
 import { healthy } from '../../schemas/testing/status.ts';
 import { SIGNATURE_HEADERS } from '../../schemas/wire/session.ts';
+import { until } from '../../test/lab/tools/until.ts';
 import { type Asked, problem, ran, type StubAnswer, stubCoordinator } from '../testing/terminal.ts';
 import { connectionFrom } from './context.ts';
 
@@ -139,6 +140,7 @@ test('a change needs a token on a node too, and the advice has the node’s URL 
 
 test('names are completed by the node’s key', async (t) => {
   const { here } = await node(t, (_, asked) => authentic(asked, healthy));
-  const { out } = await ran(['complete', '--', 'why', ...here, '']);
-  assert.match(out, /^words\ndb\t/);
+  // a completion offers nothing if the answer is slow
+  const offersGroup = async () => /^words\ndb\t/.test((await ran(['complete', '--', 'why', ...here, ''])).out);
+  await until(offersGroup, { deadlineMs: 20_000, what: 'the group to be offered' });
 });

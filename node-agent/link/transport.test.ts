@@ -199,14 +199,14 @@ test('an HTTP reply counts only if it is signed for that report', async (t) => {
   at.coordinator.upgrades = false;
   at.coordinator.onHttp = (asked) => ({ status: 200, body: JSON.stringify(replyTo(asked as Report)) });
   equal((await at.ask()).instance, 'i1');
-  const before = at.replies.length;
   at.coordinator.tamper = (body) => body.replace('"i1"', '"i2"');
   at.transport.send(report(), 1, 1_000);
   await until(() => at.logged.some((line) => line.includes('does not have the key')), {
     ...DEADLINE,
     what: 'the warning',
   });
-  equal(at.replies.length, before);
+  // the first report may have been sent, and answered, more than once
+  deepEqual([...new Set(at.replies.map(({ instance }) => instance))], ['i1']);
 });
 
 test('a refusal counts when the coordinator has signed it for this node', async (t) => {
