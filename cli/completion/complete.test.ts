@@ -57,7 +57,7 @@ describe('suggestions', () => {
     ['confirm-dead bob --accept-risk=', 'words --accept-risk=not-really-off'],
     ['agent --reset ', 'words none watchdog sysrq'],
     ['completion ', 'words bash zsh fish'],
-    ['join http://x/shop --allow v', 'words vip='],
+    ['join http://x/shop --allow vi', 'words vip='],
     ['join http://x/shop --allow vip=192.0.2.0/24 --al', 'words --allow'],
     ['apply ', 'files'],
     ['--token-file=', 'files'],

@@ -264,7 +264,7 @@ test('a prefix may be as wide as a subnet of the node though the policy names a 
 const broken: readonly (readonly [string, number, RegExp])[] = [
   ['alow:\n  vip: []', 1, /unknown key alow; did you mean allow\?/],
   ['allow:\n  services: [a]', 2, /unknown key services; did you mean service\?/],
-  ['allow:\n  exec: [a]', 2, /known are vip, drbd, mount, service, check, route, ocf/],
+  ['allow:\n  exec: [a]', 2, /known are vip, drbd, mount, service, container, compose, vm, check, route, ocf/],
   ['allow:\n  vip: ["192.0.2.0/33"]', 2, /is not a network/],
   ['allow:\n  vip:\n    - 192.0.2.0/24\n    - ::ffff:1.2.3.4/120', 4, /is not a network/],
   ['allow:\n  vip: ["::ffff:102:304/120"]', 2, /written as IPv6/],

@@ -9,7 +9,11 @@ testRefusals('resources', {
       '6 .drbd',
       /the name of one DRBD resource, as `drbdadm sh-resources` lists them/,
     ],
-    'a resource without a kind': ['id: x', '6', /no kind; it needs vip, drbd, mount, service, ocf or promote/],
+    'a resource without a kind': [
+      'id: x',
+      '6',
+      /no kind; it needs vip, drbd, mount, service, container, compose, vm, ocf or promote/,
+    ],
     'two kinds in one resource': [
       'vip: 192.0.2.10/24\nocf: { agent: heartbeat:nginx }',
       '7:9 .ocf',

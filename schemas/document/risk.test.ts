@@ -34,9 +34,10 @@ describe('a group may run twice if the guard cannot remove one of its resources'
   });
 
   test('a fix by resource type names the resources that it does not cover', () => {
-    match(warningOf(group(resources(ADDRESS, CONTAINER))) ?? '', / -> write `vip` for ip, which leaves app; or set /);
+    const pool = 'ocf: { agent: "heartbeat:ZFS" }';
+    match(warningOf(group(resources(ADDRESS, pool))) ?? '', / -> write `vip` for ip, which leaves zfs; or set /);
     match(
-      warningOf(group(resources(ADDRESS, CONTAINER, 'ocf: { agent: "heartbeat:ZFS" }'))) ?? '',
+      warningOf(group(resources(ADDRESS, pool, 'ocf: { agent: "heartbeat:LVM" }'))) ?? '',
       /leaves 2 others; or set /,
     );
   });
@@ -48,7 +49,7 @@ describe('a group may run twice if the guard cannot remove one of its resources'
   test('a Docker agent is a known risk; for a unit the node’s report decides', () => {
     match(
       warningOf(group(resources(CONTAINER))) ?? '',
-      /app \(Docker runs the container\) -> set `fence: watchdog`.*inside `ocf`$/,
+      /app \(Docker runs the container\) -> write `container` for app; or set `fence: watchdog`.*inside `ocf`$/,
     );
     const compose = group(resources('service: compose'));
     equal(warningOf(compose), undefined);

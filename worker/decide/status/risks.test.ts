@@ -38,7 +38,7 @@ describe('a group that could run twice', () => {
     const next = shop({ resources: [container] });
     const risk = {
       name: 'may-run-twice',
-      resources: [{ id: 'docker', type: 'ocf', why: 'Docker runs the container' }],
+      resources: [{ id: 'docker', type: 'ocf', why: 'Docker runs the container', instead: 'container' }],
     };
     deepEqual(planned(cluster, next), { db: risk });
     cluster.handle({ type: 'apply', config: next });
