@@ -31,6 +31,7 @@ import { BETWEEN_GROUPS } from './rules.ts';
 import { SESSIONS } from './sessions.ts';
 import { SLOT } from './slot.ts';
 import { TIMING } from './timing.ts';
+import { WORKLOADS } from './workloads.ts';
 
 export const MUTANTS: readonly Mutant[] = [
   ...ABSTENTIONS,
@@ -62,6 +63,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...OWNS,
   ...POWER,
   ...EXECUTOR,
+  ...WORKLOADS,
 ];
 
 export interface Exempt {

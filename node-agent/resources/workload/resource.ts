@@ -61,6 +61,8 @@ export class WorkloadResource implements Resource {
   #held: readonly string[] = [];
   /** Called when the running instances may have changed. */
   readonly #watchers = new Set<() => void>();
+  /** Called when a blocker poll finds processes that the last probe did not. */
+  readonly #orphanWatchers = new Set<() => void>();
 
   constructor(
     declared: WorkloadDeclaration,
@@ -120,24 +122,40 @@ export class WorkloadResource implements Resource {
   }
 
   async probe({ recurring, signal }: ProbeOptions): Promise<Probe> {
+    // the guard may have another lease by now
+    if (!recurring) this.#held = [];
     try {
-      const instances = await this.#observe(signal, recurring && this.#exited ? AFTER_EXIT_MS : undefined).catch(
-        textOf,
+      const answerMs = recurring && this.#exited ? AFTER_EXIT_MS : undefined;
+      const found = await this.#observe(signal, answerMs).then(
+        (instances) => (recurring ? this.#monitor(instances) : this.#presence(instances)),
+        (error: unknown) => this.#probeCgroups(recurring, textOf(error)),
       );
-      if (typeof instances === 'string') return this.#probeCgroups(recurring, instances);
-      if (!recurring) {
-        this.#expected.clear();
-        const found = presence(instances, this.#tracker.starting);
-        if (found.state !== 'stopped' || this.#tracker.populated.length === 0) return found;
-        return failedProbe(`its runtime no longer lists these processes: ${this.#processNames()}`);
-      }
-      const found = this.#health(instances);
       // mutant: workload/holds-more
-      const holdsMore = this.#tracker.cgroups.some((path) => !this.#held.includes(path));
-      return holdsMore && found.state !== 'stopped' ? { ...found, holdsMore } : found;
+      return this.#holdsMore && found.state !== 'stopped' ? { ...found, holdsMore: true } : found;
     } catch (error) {
       return probeError(error);
     }
+  }
+
+  get #holdsMore(): boolean {
+    return this.#tracker.cgroups.some((path) => !this.#held.includes(path));
+  }
+
+  #presence(instances: readonly Observed[]): Probe {
+    this.#expected.clear();
+    const found = presence(instances, this.#tracker.starting);
+    if (found.state !== 'stopped' || this.#tracker.populated.length === 0) return found;
+    return failedProbe(`its runtime no longer lists these processes: ${this.#processNames()}`);
+  }
+
+  /** A paused group adopts an interrupted start without completing it. */
+  #monitor(instances: readonly Observed[]): Probe {
+    const found = this.#health(instances);
+    if (found.state !== 'running' || !this.#tracker.starting) return found;
+    const paused = instances.find(({ state }) => state === 'paused');
+    if (paused !== undefined) return failedProbe(`${paused.name} is paused, because its start was interrupted`);
+    this.#tracker.starting = false;
+    return found;
   }
 
   #health(instances: readonly Observed[]): Probe {
@@ -152,20 +170,29 @@ export class WorkloadResource implements Resource {
     if (this.#tracker.populated.length === 0 && !recurring) return { state: 'stopped' };
     if (this.#tracker.populated.length === 0 || (recurring && this.#exited !== undefined))
       return { ...failedProbe(`${this.#exited?.name ?? 'it'} has stopped, and ${problem}`), ended: true };
+    if (this.#tracker.starting) return failedProbe(`its start was interrupted, and ${problem}`);
     const found = presence(this.#instances, false);
     const life = found.state === 'running' && found.life !== undefined ? { life: found.life } : {};
-    const starting = !recurring && this.#tracker.starting ? { isStarting: true as const } : {};
-    return { state: 'running', ...life, ...starting, warning: `it still runs, but ${problem}` };
+    return { state: 'running', ...life, warning: `it still runs, but ${problem}` };
   }
 
   async blocker(): Promise<StartBlocker | undefined> {
     const signal = this.#machine.clock.limit(BLOCKER_MS);
-    const inspected = this.#isPreflight ? this.#workload.inspect(signal) : this.#tracker.observe(signal);
+    const inspected = this.#isPreflight ? this.#workload.inspect(signal) : this.#poll(signal);
     const instances = await inspected.catch(textOf);
     if (typeof instances === 'string')
       return this.#isRuntimeProvided?.() === true ? undefined : { reason: instances, passes: true };
     const reason = await this.#refusal(instances, signal);
     return reason === undefined ? undefined : { reason };
+  }
+
+  /** The probe after an external start misses new containers if the runtime hangs just then. */
+  async #poll(signal: AbortSignal): Promise<readonly Instance[]> {
+    const known = this.#tracker.cgroups;
+    const instances = await this.#tracker.observe(signal);
+    if (this.#tracker.populated.some((path) => !known.includes(path)))
+      for (const watcher of this.#orphanWatchers) watcher();
+    return instances;
   }
 
   async #refusal(instances: readonly Instance[], signal: AbortSignal): Promise<string | undefined> {
@@ -178,7 +205,7 @@ export class WorkloadResource implements Resource {
     this.#expected.clear();
     try {
       const launched = await this.#launch(signal, hold);
-      return launched.ok ? await this.#awaitHealth(signal) : launched;
+      return launched.ok ? await this.#awaitHealth(signal, hold) : launched;
     } catch (error) {
       if (cancelled.aborted) return fail('the start was cancelled');
       if (!signal.aborted) return failure(error);
@@ -213,11 +240,14 @@ export class WorkloadResource implements Resource {
     return { ok: true };
   }
 
-  async #awaitHealth(signal: AbortSignal): Promise<Outcome> {
+  async #awaitHealth(signal: AbortSignal, hold: HoldAgain): Promise<Outcome> {
     for (; ; await this.#machine.clock.sleep(HEALTH_POLL_MS)) {
       signal.throwIfAborted();
       const instances = await this.#observe(signal);
       const stray = instances.find(({ runs, cgroup = '' }) => runs && !this.#held.includes(cgroup));
+      // even a start that fails here leaves them running until the stop has ended
+      const held: Outcome = this.#holdsMore ? await hold() : { ok: true }; // mutant: workload/hold-strays
+      if (!held.ok) return held;
       if (stray !== undefined && stray.unguardable === undefined && stray.optional !== true)
         return fail(
           `${stray.name} runs in ${stray.cgroup}, which the guard was not given; a default cgroup parent of Docker has to be in /etc/docker/daemon.json`,
@@ -261,13 +291,9 @@ export class WorkloadResource implements Resource {
   async forceStop(signal: AbortSignal): Promise<Outcome> {
     try {
       if (this.#tracker.isUnknown) await this.#observe(signal);
-      // the guard's method does not work for these
-      const unguardable = this.#instances.filter((one) => one.runs && one.unguardable !== undefined);
-      if (unguardable.length > 0) {
-        const left = (await this.#observe(signal)).filter(isActive);
-        await this.#workload.stop(left, 0, signal);
-      }
       for (const path of this.#tracker.populated) this.#machine.cgroupAt(path).killNow(); // mutant: workload/kill
+      // only the runtime can stop these, or keep them down
+      if (this.#instances.some((one) => one.runs && one.unguardable !== undefined)) await this.#stopUnguardable(signal);
       if (!(await this.#waitEmpty(KILL_MS, signal))) return fail(`${this.#processNames()} does not end after SIGKILL`);
       this.#instances = [];
       this.#expected.clear();
@@ -275,6 +301,14 @@ export class WorkloadResource implements Resource {
     } catch (error) {
       return failure(error);
     }
+  }
+
+  /** Also those that have just been killed, which a restart policy would start again. */
+  async #stopUnguardable(signal: AbortSignal): Promise<void> {
+    const active = async () => (await this.#tracker.observe(signal)).filter(isActive);
+    await this.#workload.stop(await active(), 0, signal).catch(async (error: unknown) => {
+      if ((await active()).length > 0) throw error;
+    });
   }
 
   async #waitEmpty(ms: number, signal: AbortSignal): Promise<boolean> {
@@ -292,7 +326,14 @@ export class WorkloadResource implements Resource {
     const unwatchScopes = this.#machine.watchScopes(this.#workload.scopes, () =>
       changed('its runtime started a scope'),
     );
-    if (should === 'be down') return unwatchScopes;
+    if (should === 'be down') {
+      const found = () => changed('it has processes');
+      this.#orphanWatchers.add(found);
+      return () => {
+        this.#orphanWatchers.delete(found);
+        unwatchScopes();
+      };
+    }
     let unwatchExits: (() => void)[] = [];
     const follow = () => {
       for (const unwatch of unwatchExits) unwatch();

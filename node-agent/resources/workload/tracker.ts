@@ -11,8 +11,11 @@ import { type Instance, isActive, UnansweredError, type Workload } from './workl
 /** How long the runtime may take to notice an exit and report its code. */
 const LAG_MS = 2_000;
 const LAG_POLL_MS = 50;
-/** A runtime that has answered for this long no longer has an earlier start request. */
-const PENDING_MS = 30_000;
+/**
+ * A runtime no longer has an earlier start request after this many answers in a row, each this long after the last.
+ * Time alone proves nothing, because the runtime may hang between two answers.
+ */
+const PENDING = { answers: 4, gapMs: 10_000 } as const;
 
 const NO_RECORD: WorkloadRecord = { cgroups: [], starting: false, pending: [] };
 
@@ -20,8 +23,8 @@ export class Tracker {
   readonly #workload: Workload;
   readonly #machine: WorkloadMachine;
   readonly #log: Log;
-  /** Since when the runtime has answered every request, with no launch under way. */
-  #answersSinceMs: number | undefined;
+  /** The times of the answers that count towards `PENDING`. */
+  #answersMs: number[] = [];
   #isLaunching = false;
   /** Counts the inspections, so that a slow one does not replace the cgroups of a later one. */
   #begun = 0;
@@ -69,24 +72,31 @@ export class Tracker {
    * @throws if the runtime does not answer.
    */
   async observe(signal: AbortSignal): Promise<readonly Observed[]> {
-    const { clock, permits } = this.#machine;
     const number = ++this.#begun;
     const inspected = await this.#workload.inspect(signal).catch((error: unknown) => {
-      this.#answersSinceMs = undefined;
+      this.#answersMs = [];
       throw error;
     });
     // a renamed container is no longer listed, and still runs
     const cgroups = [...new Set([...inspected.flatMap(({ cgroup }) => cgroup ?? []), ...this.populated])];
     if (number > this.#recorded) this.#update({ cgroups });
     this.#recorded = Math.max(number, this.#recorded);
-    this.#answersSinceMs = this.#isLaunching ? undefined : (this.#answersSinceMs ?? clock.now());
-    // mutant: workload/pending-lasts
-    if (clock.now() - (this.#answersSinceMs ?? clock.now()) >= PENDING_MS) {
-      for (const scope of this.#record.pending) permits.clear(scope);
-      this.#update({ pending: [] });
-    }
+    this.#onAnswer();
     const instances = await Promise.all(inspected.map((one) => this.#withoutAutostart(one, signal)));
     return instances.map((one) => ({ ...one, runs: this.#runs(one) }));
+  }
+
+  /** Ends the pending starts once the runtime cannot have their requests any more. */
+  #onAnswer(): void {
+    const { clock, permits } = this.#machine;
+    const { pending } = this.#record;
+    const lastMs = this.#answersMs.at(-1) ?? Number.NEGATIVE_INFINITY;
+    if (this.#isLaunching || pending.length === 0) this.#answersMs = [];
+    else if (clock.now() - lastMs >= PENDING.gapMs) this.#answersMs.push(clock.now());
+    // mutant: workload/pending-lasts
+    if (this.#answersMs.length < PENDING.answers) return;
+    for (const scope of pending) permits.clear(scope);
+    this.#update({ pending: [] });
   }
 
   /** As `observe`, after the runtime has had a moment to notice the instances that have exited. */
@@ -134,7 +144,7 @@ export class Tracker {
     };
     this.#update({ pending: [...new Set([...earlier, ...scopes])] });
     this.#isLaunching = true;
-    this.#answersSinceMs = undefined;
+    this.#answersMs = [];
     try {
       for (const scope of scopes) await permits.grant(scope); // mutant: workload/permit
       signal.throwIfAborted();
