@@ -167,6 +167,16 @@ test('a blocker that causes a release is a refusal at once, and repeated release
   assert.equal(blockers.met(CABLE), true);
 });
 
+test('a blocker that has cost a lease and clears before the next poll is reported as a change', async (t) => {
+  const { blockers, seen, pass } = setUp(t);
+  await blockers.poll();
+  blockers.met(CABLE);
+  assert.equal(blockers.allows('web'), false);
+  seen.changes = 0;
+  await pass(100);
+  assert.deepEqual([blockers.allows('web'), seen.changes], [true, 1]);
+});
+
 test('a missing resource of a running group is retried when its blocker clears, once per backoff', async (t) => {
   const { blockers, seen, pass } = setUp(t);
   const again: string[] = [];

@@ -127,6 +127,8 @@ export class Blockers {
     if (releasesMs.length >= FREE_RELEASES) return false;
     this.#releasesMs.set(refusal.group, [...releasesMs, nowMs]);
     this.#found.set(refusal.group, { condition: toCondition(refusal, 'refusals'), sinceMs: nowMs, met: true });
+    // the next poll is a change even if it finds what the last one did
+    this.#lastState = '';
     this.pollIn(SETTLE_MS);
     return true;
   }
