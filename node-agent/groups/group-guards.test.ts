@@ -170,6 +170,49 @@ it('holdings that a running resource gains are registered when a probe finds the
   await until('the guard has the new holding', () => log.filter((line) => line === 'hold db vip').length === 2);
 });
 
+it('holdings that a failed resource gains are registered before its stop', async (t) => {
+  const { address, group, log, state } = await setUp(t);
+  group.begin();
+  group.up(1, false);
+  await state('running');
+  log.length = 0;
+  address.blocker = async () => undefined;
+  address.is = { state: 'failed', severity: 'soft', reason: 'a part has exited', ended: true, holdsMore: true };
+  address.changed('a part has exited');
+  await until('it is stopped', () => log.includes('stop'));
+  deepEqual(log.slice(0, 2), ['hold db vip', 'stop']);
+});
+
+it('a start can register further holdings, and learns whether the guard has accepted them', async (t) => {
+  const { fake, address, group, log, state } = await setUp(t);
+  const accepted: boolean[] = [];
+  const start = address.start.bind(address);
+  address.start = async (_signal, hold) => {
+    accepted.push((await hold()).ok);
+    fake.refusals.set('hold', 'error late the instant to fire was 1, it is 2');
+    accepted.push((await hold()).ok);
+    return await start();
+  };
+  group.begin();
+  group.up(1, false);
+  await state('running');
+  deepEqual(accepted, [true, false]);
+  deepEqual(log, ['hold db vip', 'hold db vip', 'hold db vip', 'start', 'started']);
+});
+
+it('a running resource is given a newer declaration, without a restart', async (t) => {
+  const { address, group, log, state } = await setUp(t);
+  const given: Resource[] = [];
+  Object.assign(address, { redeclare: (newer: Resource) => given.push(newer) });
+  group.begin();
+  group.up(1, false);
+  await state('running');
+  const newer = new Address((what) => log.push(`newer ${what}`));
+  group.declare([{ declared: declared('ip'), resource: newer }]);
+  ok(given.length === 1 && given[0] === newer);
+  deepEqual([group.report().state, log], ['running', ['hold db vip', 'start', 'started']]);
+});
+
 it('a stop succeeds only if the guard finds no holding left; otherwise it is forced', async (t) => {
   const { fake, group, log, downs, state } = await setUp(t);
   group.begin();
