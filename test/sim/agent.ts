@@ -8,6 +8,7 @@ import type { KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import type { CoordinatorLocation, Identity, TransportOptions } from '../../node-agent/link/index.ts';
 import type { Call, ToolResult } from '../../node-agent/resources/ocf/promotable/calls.ts';
 import type { Ownership } from '../../schemas/ownership.ts';
+import { RUNS_WORKLOADS } from '../../schemas/resources/workloads.ts';
 import {
   DEFERS_STARTS,
   DELAYS_ABSTENTION,
@@ -198,6 +199,12 @@ function asSentBy(version: Version, current: Report): Report {
   report.leftovers &&= report.leftovers.map(({ stopFailed: _stopFailed, ...orphan }) => orphan);
   const { abilities = [], things: _keys, newestOnly: _newestOnly, ...first } = report;
   if (version === 'older') return first;
-  const newer: readonly string[] = [DEFERS_STARTS, DELAYS_ABSTENTION, FENCES_POWER, RELEASES_ON_REQUEST];
+  const newer: readonly string[] = [
+    DEFERS_STARTS,
+    DELAYS_ABSTENTION,
+    FENCES_POWER,
+    RELEASES_ON_REQUEST,
+    RUNS_WORKLOADS,
+  ];
   return { ...report, abilities: abilities.filter((one) => !newer.includes(one)) };
 }

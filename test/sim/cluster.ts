@@ -20,6 +20,8 @@ import type { LanMessage } from './peers.ts';
 import { PowerLayout } from './power/layout.ts';
 import { Rack } from './power/rack.ts';
 import { Random } from './random.ts';
+import { HostWorkloads } from './workloads/host.ts';
+import { runsWorkloads, WorkloadLayout } from './workloads/layout.ts';
 import { World, type WorldOptions } from './world.ts';
 
 export interface ClusterOptions extends WorldOptions {
@@ -29,6 +31,8 @@ export interface ClusterOptions extends WorldOptions {
   readonly database?: boolean;
   /** The nodes have power devices (power/). Default: none, except in a share of the storms. */
   readonly power?: boolean;
+  /** Some resources are containers, Compose projects or domains (workloads/). Default: as for `power`. */
+  readonly workloads?: boolean;
   /** The coordinator sleeps and is hibernated, as on Cloudflare. Default: in every other seed. */
   readonly sleeps?: boolean;
   /** Without the features that a seed draws (features.ts). */
@@ -44,6 +48,7 @@ export class Cluster {
   readonly world: World;
   readonly kind: ClusterKind;
   readonly features: Features;
+  readonly workloads: WorkloadLayout | undefined;
   /** The timing of the initial document. */
   readonly timing: LeaseTiming;
   /** The coordinator that operators talk to. */
@@ -84,6 +89,10 @@ export class Cluster {
     this.features = new Features(new Random(options.seed + FEATURES_SEED), hosts, isCurrent);
     const versions = hosts.map((host) => this.kind.versionOf(host));
     this.#power = options.power === true ? new PowerLayout(this.world.random, hosts, versions) : undefined;
+    this.workloads =
+      options.workloads === true
+        ? new WorkloadLayout(this.world.random, hosts, versions, Kind === EditedKind)
+        : undefined;
     this.timing = this.config.timing;
     if (ruleName.includes('apart')) this.world.referee.apart = ['db', 'log'];
     if (ruleName !== '') this.world.count(`rule: ${ruleName}`);
@@ -100,7 +109,8 @@ export class Cluster {
   }
 
   #withFeatures(document: Document): Document {
-    const added = this.features.addTo(document);
+    const withFeatures = this.features.addTo(document);
+    const added = this.workloads?.addTo(withFeatures) ?? withFeatures;
     return this.#power?.addTo(added) ?? added;
   }
 
@@ -154,6 +164,8 @@ export class Cluster {
     const host = new Host(this.world, name, this.kind.versionOf(node), wires, original, node);
     host.hasWatchdog = this.features.watchdogs.includes(node);
     host.isLeader = node === this.features.dataOn[0];
+    if (this.workloads !== undefined && runsWorkloads(host.version))
+      host.workloads = new HostWorkloads(host, this.workloads);
     return host;
   }
 

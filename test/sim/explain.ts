@@ -6,5 +6,6 @@ export async function explain(options: StormOptions): Promise<string> {
   const layout = options.edited === true ? ' --edited' : options.database === true ? ' --database' : '';
   const only = options.only === undefined ? '' : ` --only ${options.only.join(',')}`;
   const power = options.power === undefined ? '' : options.power ? ' --power' : ' --no-power';
-  return `${timeline}\nseed ${options.seed}: ${violation ?? 'no violation'}\nreplay it: npm run sim -- --seed ${options.seed}${layout}${power}${only}`;
+  const workloads = options.workloads === undefined ? '' : options.workloads ? ' --workloads' : ' --no-workloads';
+  return `${timeline}\nseed ${options.seed}: ${violation ?? 'no violation'}\nreplay it: npm run sim -- --seed ${options.seed}${layout}${power}${workloads}${only}`;
 }

@@ -2,7 +2,7 @@
 import type { Guard as GuardPort } from '../../node-agent/agent/machine.ts';
 import { GuardError, type GuardLease, type GuardPromise, type GuardVoters } from '../../node-agent/guard/index.ts';
 import type { Holding } from '../../node-agent/resources/index.ts';
-import { type Guard, resourceOf } from './guard.ts';
+import type { Guard } from './guard.ts';
 import { type Process, Stream } from './process.ts';
 
 const NO_RESET = { kind: 'none' } as const;
@@ -84,12 +84,12 @@ export class GuardConnection implements GuardPort {
     return this.#request((guard) => guard.promise(group, promise));
   }
 
-  hold(group: string) {
-    return this.#request((guard) => guard.hold(group));
+  hold(group: string, holding: Holding) {
+    return this.#request((guard) => guard.hold(group, holding));
   }
 
   unhold(group: string, holding: Holding) {
-    return this.#request((guard) => guard.unhold(group, resourceOf(holding)));
+    return this.#request((guard) => guard.unhold(group, holding));
   }
 
   disarm(group: string, epoch: number) {

@@ -10,8 +10,10 @@ import {
 } from '../../node-agent/guard/index.ts';
 import { stopInstant } from '../../node-agent/leases/keeper/expiry.ts';
 import type { Holding } from '../../node-agent/resources/index.ts';
+import { SCOPES_DIRECTORY } from '../../node-agent/resources/workload/testing/kernel.ts';
 import { GUARD_LATENESS_MS } from '../../schemas/limits.ts';
 import type { Voters } from '../../schemas/wire/report.ts';
+import type { Agent } from './agent.ts';
 import type { Host } from './host.ts';
 import { Watchdog, type Watched } from './watchdog.ts';
 import { Timer } from './world.ts';
@@ -34,6 +36,8 @@ interface Guarded extends Term {
   firedAtMs: number | undefined;
   /** Only a reset ends the group. */
   byReset: boolean;
+  /** The cgroups of workloads, each with the agent that has last registered it. */
+  readonly cgroups: Map<string, Agent | undefined>;
   readonly watch: Timer;
 }
 
@@ -46,7 +50,7 @@ export function holdingOf(resource: string): Holding {
   return { kind: 'vip', interface: 'eth0', address: `${resource}/32` };
 }
 
-export function resourceOf(holding: Holding): string {
+function resourceOf(holding: Holding): string {
   return holding.kind === 'vip' ? (holding.address.split('/')[0] ?? '') : '';
 }
 
@@ -117,6 +121,7 @@ export class Guard {
       voters,
       firedAtMs: undefined,
       byReset: false,
+      cgroups: known?.cgroups ?? new Map(),
       watch,
     };
     this.groups.set(group, lease);
@@ -139,14 +144,38 @@ export class Guard {
     this.#extend(known, 0, 0);
   }
 
-  hold(group: string): void {
-    if (this.#tooLate(this.#guarded(group), this.#host.clock.exactMs())) refuse('late');
+  /** Takes a workload's cgroup from any other armed group. */
+  hold(group: string, holding: Holding): void {
+    const lease = this.#guarded(group);
+    if (this.#tooLate(lease, this.#host.clock.exactMs())) refuse('late');
+    if (holding.kind !== 'cgroup' || !holding.path.startsWith(SCOPES_DIRECTORY)) return;
+    for (const other of this.groups.values()) if (other.firedAtMs === undefined) other.cgroups.delete(holding.path);
+    lease.cgroups.set(holding.path, this.#host.agent);
+    this.#host.workloads?.onHold(group, holding.path);
   }
 
-  /** @param resource the released resource. */
-  unhold(group: string, resource: string): void {
-    this.#guarded(group);
-    if (this.#host.world.referee.isUp(group, resource, this.#host.name)) refuse('held');
+  unhold(group: string, holding: Holding): void {
+    const { cgroups } = this.#guarded(group);
+    if (this.#host.world.referee.isUp(group, resourceOf(holding), this.#host.name)) refuse('held');
+    if (holding.kind !== 'cgroup' || !cgroups.has(holding.path)) return;
+    if (this.#isPopulated(holding.path)) refuse('held');
+    cgroups.delete(holding.path);
+  }
+
+  #isPopulated(path: string): boolean {
+    return this.#host.workloads?.kernel.tasks.has(path) === true;
+  }
+
+  /** The group that holds this cgroup of a workload. */
+  holderOf(path: string): { readonly group: string; readonly hasFired: boolean } | undefined {
+    const [group, lease] = [...this.groups].find(([, { cgroups }]) => cgroups.has(path)) ?? [];
+    return group === undefined ? undefined : { group, hasFired: lease?.firedAtMs !== undefined };
+  }
+
+  /** Kills the workloads of a group that has fired. */
+  sweep(group: string): void {
+    const lease = this.groups.get(group);
+    if (this.alive && lease?.firedAtMs !== undefined) this.#host.workloads?.kill(lease.cgroups.keys());
   }
 
   /** Refuses a promise for a group that is armed here, or for an epoch below that of an unexpired promise. */
@@ -162,8 +191,8 @@ export class Guard {
 
   /** Refused while any resource of the group is still up. */
   disarm(group: string, epoch: number): void {
-    this.#guarded(group, epoch);
-    if (this.#host.holdings(group).length > 0) refuse('held');
+    const cgroups = [...this.#guarded(group, epoch).cgroups.keys()];
+    if (this.#host.holdings(group).length > 0 || cgroups.some((path) => this.#isPopulated(path))) refuse('held');
     this.abandon(group);
   }
 
@@ -272,6 +301,7 @@ export class Guard {
     world.note(name, () => `the guard fires for ${group} epoch ${lease.epoch}`);
     this.#host.killAgent('the guard fired', true);
     const release = () => {
+      this.sweep(group);
       if (this.alive) this.#host.forceDown(group);
     };
     if (takesMs === 0) release();

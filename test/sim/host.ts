@@ -22,6 +22,7 @@ import type { Credentials } from './membership.ts';
 import { runMicrotasks } from './microtasks.ts';
 import type { LanMessage } from './peers.ts';
 import type { Watchdog } from './watchdog.ts';
+import type { HostWorkloads } from './workloads/host.ts';
 import type { World } from './world.ts';
 
 /** An action of a resource, as a process on this host. */
@@ -95,7 +96,7 @@ export class Host {
   readonly clock: HostClock;
   readonly disk: HostDisk;
   readonly troubles = { ...NO_FAULTS };
-  /** Addresses, OCF agents, and the resource of the instances, that the policy of the node forbids. */
+  /** Addresses, OCF agents, workloads, and the resource of the instances, that the policy of the node forbids. */
   readonly refuses = new Set<string>();
   readonly version: Version;
   /** The files below /run, by their names. */
@@ -112,6 +113,8 @@ export class Host {
   server: Server | undefined;
   /** Only on a host with a DRBD replica. */
   drbd: { readonly device: Device; readonly replica: Replica } | undefined;
+  /** Only in a cluster with workloads. */
+  workloads: HostWorkloads | undefined;
   hasWatchdog = false;
   /** False: as for an OCF resource without a process, the guard cannot detect that the volume is up. */
   guardDetectsVolume = true;
@@ -197,6 +200,7 @@ export class Host {
     this.bootedAt = this.world.now;
     this.clock.boot();
     this.world.note(this.name, () => 'boots');
+    this.workloads?.powerOn();
     this.startAgent();
   }
 
@@ -210,6 +214,7 @@ export class Host {
     this.powered = false;
     for (const process of this.processes.below('')) process.kill();
     this.runtime.clear();
+    this.workloads?.powerOff();
     this.#loseGuard();
     for (const watchdog of this.#watchdogs.splice(0)) watchdog.end();
     this.drbd?.replica.powerOff();
@@ -341,16 +346,21 @@ export class Host {
     return this.world.referee.on(group, this.name).length > 0;
   }
 
-  /** The resources that the guard finds up. */
-  holdings(group: string): string[] {
-    return this.world.referee.on(group, this.name).filter((id) => id !== VOLUME || this.guardDetectsVolume);
+  /** The resources that are up, except for workloads, which the guard knows by their cgroups. */
+  #plainResources(group: string): string[] {
+    return this.world.referee.on(group, this.name).filter((id) => this.workloads?.layout.types.has(id) !== true);
   }
 
-  /** The guard's own system calls, which stop every resource except a volume group. */
+  /** The plain resources that the guard finds up. */
+  holdings(group: string): string[] {
+    return this.#plainResources(group).filter((id) => id !== VOLUME || this.guardDetectsVolume);
+  }
+
+  /** The guard's own system calls, which stop every plain resource except a volume group. */
   forceDown(group: string): void {
     for (const operation of [...this.#operations]) if (operation.group === group) operation.kill();
     for (const process of this.processes.below(`/${group}`)) process.kill();
-    for (const resource of this.world.referee.on(group, this.name))
+    for (const resource of this.#plainResources(group))
       if (resource !== VOLUME || !this.powered) this.world.referee.down(group, resource, this.name);
   }
 
@@ -382,6 +392,7 @@ export class Host {
   heal(): void {
     Object.assign(this.troubles, NO_FAULTS);
     this.refuses.clear();
+    this.workloads?.heal();
     this.powerOn();
     this.wake();
     if (this.guard?.alive !== false) this.agent?.process.resume();

@@ -19,6 +19,7 @@ import { waitReasons } from '../../worker/decide/status/group-state.ts';
 import type { Cluster } from './cluster.ts';
 import { isMember } from './membership.ts';
 import { missedFencing } from './power/liveness.ts';
+import { runsWorkloads } from './workloads/layout.ts';
 
 /**
  * The time allowed for recovery: a node that does not claim is skipped after `CLAIM_TIMEOUT_MS`, leases expire,
@@ -85,6 +86,8 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
         return reason.code === 'abstains-rejoined' || cannotRelease(cluster, reason.abstains);
       if (reason.code === 'companion-down' && (isStoreStopped(cluster) || isInstanceBlocked(cluster, node)))
         return true;
+      if (reason.code === 'agent-too-old')
+        return cluster.hosts.some((host) => host.node === node && !runsWorkloads(host.version));
       // database replicas have their own check (databases/ledger.ts)
       return (
         reason.code === 'not-promotable' ||

@@ -133,7 +133,9 @@ function groupMachineOf(agent: Agent, files: StateFile): GroupMachine {
 }
 
 function resourceOf(agent: Agent, declared: ResourceDeclaration, group: GroupContext): Created {
-  const { drbd } = agent.host;
+  const { drbd, workloads } = agent.host;
+  if (declared.type === 'container' || declared.type === 'compose' || declared.type === 'vm')
+    return workloads?.resource(agent, declared, group.group) ?? { problem: 'it has no runtimes' };
   if (declared.type === 'drbd')
     return drbd === undefined ? { problem: 'it has no DRBD' } : new SimulatedDrbd(agent, group, drbd);
   if (declared.type === 'promote' || (declared.type === 'ocf' && declared.id === INSTANCE))
@@ -147,8 +149,9 @@ function isMet({ troubles, isLeader }: Host, condition: Condition | Need): boole
   return !troubles.needsFail && (isLeader || !('leader' in condition));
 }
 
-/** Every address and agent of the cluster but those that are refused here. */
-function policyOf({ refuses }: Host): Policy {
+/** Every address, agent and workload of the cluster but those that are refused here. */
+function policyOf({ refuses, workloads }: Host): Policy {
+  const names = [...(workloads?.layout.types.keys() ?? [])].filter((name) => !refuses.has(name));
   const allowed = refuses.size === 0 ? [`${SUBNET}.0/24`] : ADDRESSES.filter((address) => !refuses.has(address));
   const entry = (value: string) => ({ value, line: 1 });
   const params = new Map(
@@ -163,6 +166,9 @@ function policyOf({ refuses }: Host): Policy {
       hasAllowKey: true,
       lists: {
         vip: allowed.map(entry),
+        container: names.map(entry),
+        compose: names.map((name) => entry(`/srv/${name}`)),
+        vm: names.map(entry),
         drbd: [entry(DRBD_RESOURCE)],
         service: LOOSE.flatMap((id) => [entry(`${id}.service`), entry(`${id}.timer`)]),
       },

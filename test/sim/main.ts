@@ -18,6 +18,7 @@ const USAGE = `npm run sim [-- OPTION…]
   --edited          clusters whose document an operator edits at random; without it, every third seed runs one of them as well
   --database        clusters with a replicated database; without it, every third seed runs one of them as well
   --power           every cluster has power fencing; --no-power: none. Default: two seeds in five, or if --only needs it
+  --workloads       every cluster has containers, Compose projects or virtual machines; --no-workloads: none. Default: three seeds in ten, or if --only needs them
   --only KIND,…     these kinds of fault, all of them in every seed: ${kindsOf({}).join(', ')}; with --database also ${Object.keys(DATABASE).join(', ')}
   --mutant NAME     remove a safety check, and run until a seed fails: ${Object.keys(MUTANTS).join(', ')}
   --mutants         every mutant in turn, at most --seeds N (300) seeds each
@@ -50,6 +51,7 @@ function optionsOf(argv: readonly string[]) {
       edited: { type: 'boolean', default: false },
       database: { type: 'boolean', default: false },
       power: { type: 'boolean' },
+      workloads: { type: 'boolean' },
       only: { type: 'string' },
       mutant: { type: 'string' },
       mutants: { type: 'boolean', default: false },
@@ -73,7 +75,7 @@ function optionsOf(argv: readonly string[]) {
 
 type Options = ReturnType<typeof optionsOf>;
 
-function stormOptions({ only, mutant, edited, database, power }: Options, seed: number): StormOptions {
+function stormOptions({ only, mutant, edited, database, power, workloads }: Options, seed: number): StormOptions {
   const removed = mutant === undefined ? undefined : MUTANTS[mutant];
   const kinds = only ?? removed?.only;
   return {
@@ -81,6 +83,7 @@ function stormOptions({ only, mutant, edited, database, power }: Options, seed: 
     edited,
     database,
     ...(power === undefined ? {} : { power }),
+    ...(workloads === undefined ? {} : { workloads }),
     ...(kinds === undefined ? {} : { only: kinds }),
     ...(removed === undefined ? {} : { product: removed.product }),
   };
@@ -94,11 +97,12 @@ function stormsOf(options: Options, seed: number): readonly StormOptions[] {
   return layout === undefined ? [one] : [one, { ...one, ...layout }];
 }
 
-function replayCommand({ only, mutant, edited, database, power }: Options, seed: number): string {
+function replayCommand({ only, mutant, edited, database, power, workloads }: Options, seed: number): string {
   const more = [
     ...(edited ? ['--edited'] : []),
     ...(database ? ['--database'] : []),
     ...(power === undefined ? [] : [power ? '--power' : '--no-power']),
+    ...(workloads === undefined ? [] : [workloads ? '--workloads' : '--no-workloads']),
     ...(only === undefined ? [] : [`--only ${only.join(',')}`]),
     ...(mutant === undefined ? [] : [`--mutant ${mutant}`]),
   ];

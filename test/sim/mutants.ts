@@ -8,6 +8,7 @@ import type { ClusterState, GroupRecord, Lease, Outcome } from '../../worker/dec
 import { leaseAvailability, timingOf } from '../../worker/decide/leases/lease.ts';
 import { POWER_MUTANTS } from './power/mutants.ts';
 import { PRODUCT, type Product, type ShellGuard } from './product.ts';
+import { WORKLOAD_MUTANTS } from './workloads/mutants.ts';
 
 export interface Mutant {
   /** The rule's name in docs/internals/model.md and protocol.md. */
@@ -292,4 +293,5 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     product: withoutShell('one-instance'),
   },
   ...POWER_MUTANTS,
+  ...WORKLOAD_MUTANTS,
 };

@@ -4,6 +4,7 @@
  */
 import { ownershipOf } from '../../node-agent/agent/ownership.ts';
 import { compose, composeAsks, keep } from '../../node-agent/leases/keeper/keeper.ts';
+import type { WorkloadOptions } from '../../node-agent/resources/workload/resource.ts';
 import { buildReply, decide, restart } from '../../worker/decide/index.ts';
 
 /** The safety checks of the shells, which the simulator implements itself. */
@@ -23,6 +24,8 @@ export type ShellGuard =
   /** A replaced instance can neither write nor reply (C5). */
   | 'one-instance';
 
+type WorkloadParts = Pick<WorkloadOptions, 'workload' | 'machine'>;
+
 export interface Product {
   readonly keep: typeof keep;
   readonly compose: typeof compose;
@@ -31,6 +34,8 @@ export interface Product {
   readonly decide: typeof decide;
   readonly restart: typeof restart;
   readonly buildReply: typeof buildReply;
+  /** What the workload driver is given. */
+  readonly workloadParts: (parts: WorkloadParts) => WorkloadParts;
   readonly without: ReadonlySet<ShellGuard>;
 }
 
@@ -42,5 +47,6 @@ export const PRODUCT: Product = {
   decide,
   restart,
   buildReply,
+  workloadParts: (parts) => parts,
   without: new Set(),
 };

@@ -8,6 +8,8 @@ export interface FailedSeed {
   readonly database?: true;
   /** The cluster has power fencing. Default: it has none, whatever the seed would draw. */
   readonly power?: true;
+  /** The same for workloads. */
+  readonly workloads?: true;
   /** Default: the faults that the seed draws. */
   readonly only?: readonly string[];
 }

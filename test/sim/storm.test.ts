@@ -93,6 +93,35 @@ const POWER_AIMS = {
   'host-saved': ['guest saved', 'host hibernated'],
   failovers: ['failover without fencing'],
 };
+/** The situations of workloads, by the faults that cause them. */
+const WORKLOAD_AIMS = {
+  'late-starts': [
+    'container',
+    'compose',
+    'vm',
+    'everywhere',
+    'start refused for a dead agent',
+    'start refused for a revoked permit',
+    'domain left paused',
+    'late resume',
+    'killed by the guard',
+  ],
+  'manual-start,autostart-enabled,project-edited,daemon-restart,hands-off': [
+    'orphan stopped',
+    'adopted',
+    'autostart',
+    'autostart disabled',
+    'project recreated',
+    'daemon restart with live-restore',
+    'daemon restart without live-restore',
+  ],
+  'runtime-lag,workload-crash,unhealthy-containers,ignored-shutdowns,resource-moved': [
+    'state lags',
+    'health check failed',
+    'shutdown ignored',
+    'passed on',
+  ],
+};
 /** For the keys that only a few seeds' documents have. */
 const SHORT_STORMS = { seeds: 200, stormMs: 20_000 };
 
@@ -161,6 +190,16 @@ test('power fencing frees groups without an operator, and switches off no node t
   }
 });
 
+test('containers, Compose projects and guests execute on one host at a time, whatever their runtimes do', async () => {
+  assert.ok(total.seeds === 0 || total.count('workload: container') > 0, 'the ordinary seeds run no container');
+  for (const [faults, situations] of Object.entries(WORKLOAD_AIMS)) {
+    const missing = () => situations.filter((situation) => total.count(`workload: ${situation}`) === 0);
+    for (let seed = 1; seed <= AIMED_SEEDS && missing().length > 0; seed++)
+      await runStorm(total, { seed, only: faults.split(',') });
+    assert.deepEqual(missing(), [], 'no storm reaches these');
+  }
+});
+
 test('every operation of the API and every key of the document is covered, or exempt with a reason', async () => {
   const wanted = requiredCoverage();
   const missing = () => wanted.filter((counter) => total.count(counter) === 0);
@@ -179,13 +218,18 @@ for (const [name, first] of Object.entries({
   'owns-started': 1,
   'power-wait': 1,
   'power-covers': 1,
+  'workload-permit': 5,
 }))
   test(`without ${name} a storm fails: ${MUTANTS[name]?.about}`, async () => {
     const mutant = MUTANTS[name];
     assert.ok(mutant);
     const { product, only } = mutant;
     for (let seed = first; seed < first + 40; seed++) {
-      const { violation } = await storm({ seed, product, ...(only === undefined ? { power: false } : { only }) });
+      const { violation } = await storm({
+        seed,
+        product,
+        ...(only === undefined ? { power: false, workloads: false } : { only }),
+      });
       if (violation !== undefined) return;
     }
     assert.fail(`${name} survives 40 seeds`);

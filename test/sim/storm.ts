@@ -11,12 +11,14 @@ import { Director } from './faults/director.ts';
 import { edits } from './faults/documents.ts';
 import { COVERED, COVERED_WITH_DATABASE, COVERED_WITH_EDITS, Faults, UNCOVERED } from './faults/index.ts';
 import { POWER } from './faults/power.ts';
+import { WORKLOADS } from './faults/workloads.ts';
 import { reasonOf, unattendedMs, unattendedProblem } from './liveness.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
 import { MASS_LOSS_MS } from './power/liveness.ts';
 import { verifyDevices } from './power/scenarios.ts';
 import { Random } from './random.ts';
 import { Violation } from './referee.ts';
+import { workloadProblem } from './workloads/checks.ts';
 
 /** The length of the quiet period, plus `QUIET_LEASES`: time for leases, quarantines and back-offs to expire. */
 const QUIET_MS = 75_000;
@@ -39,6 +41,9 @@ const POWER_KINDS = [...Object.keys(POWER), FENCINGS];
 /** The share of seeds with power fencing. A separate random generator selects them, so the others keep their course. */
 const POWER_SHARE = 0.4;
 const POWER_SEED = 2 ** 29;
+/** The same for workloads. */
+const WORKLOAD_SHARE = 0.3;
+const WORKLOAD_SEED = 2 ** 28;
 /** Every nth seed includes restores. */
 const RESTORES_IN = 4;
 
@@ -57,6 +62,7 @@ export function kindsOf(layout: Layout): readonly string[] {
     FAILOVERS,
     ROLLS,
     ...POWER_KINDS,
+    ...Object.keys(WORKLOADS),
     ...Object.keys(UNCOVERED),
   ];
 }
@@ -79,6 +85,12 @@ function hasPower({ power, only, seed }: StormOptions): boolean {
   return power ?? only?.some((kind) => POWER_KINDS.includes(kind)) ?? new Random(seed + POWER_SEED).chance(POWER_SHARE);
 }
 
+function hasWorkloads({ workloads, only, seed }: StormOptions): boolean {
+  return (
+    workloads ?? only?.some((kind) => kind in WORKLOADS) ?? new Random(seed + WORKLOAD_SEED).chance(WORKLOAD_SHARE)
+  );
+}
+
 export class Storm {
   readonly cluster: Cluster;
   readonly #faults: Faults;
@@ -90,7 +102,7 @@ export class Storm {
 
   constructor(options: StormOptions) {
     this.#options = options;
-    this.cluster = new Cluster({ ...options, power: hasPower(options) });
+    this.cluster = new Cluster({ ...options, power: hasPower(options), workloads: hasWorkloads(options) });
     this.#faults = new Faults(this.cluster);
     this.#calm = new Calm(this.#faults);
     const { random } = this.cluster.world;
@@ -103,7 +115,7 @@ export class Storm {
   #begin(): void {
     const { random, rack } = this.cluster.world;
     const { only, database } = this.#options;
-    const covered = { ...coveredIn(this.#options), ...(rack && POWER) };
+    const covered = { ...coveredIn(this.#options), ...(rack && POWER), ...(this.cluster.workloads && WORKLOADS) };
     // some seeds inject faults almost constantly, others let the cluster settle in between
     const pace = random.pick([0.5, 1, 2, 4]) * (database === true ? DATABASE_PACE : 1);
     const share = random.pick(rack === undefined ? [0.15, 0.3, 0.6] : [0.05, 0.1, 0.15, 0.3, 0.6]);
@@ -111,7 +123,7 @@ export class Storm {
       only === undefined ? random.chance(chance) && name in covered : only.includes(name);
     for (const [name, inject] of Object.entries({ ...covered, ...UNCOVERED })) {
       const isRoutine = inject === edits || name === 'repair';
-      if (!isRoutine && !isDrawn(name, name in POWER ? 0.4 : share)) continue;
+      if (!isRoutine && !isDrawn(name, name in POWER || name in WORKLOADS ? 0.4 : share)) continue;
       const meanMs = (name === 'repair' ? 0.5 : pace) * random.between(8_000, 60_000) * this.#faults.scale;
       this.#repeat(meanMs, () => {
         this.#recordFault(name);
@@ -241,7 +253,7 @@ export class Storm {
     for (const { node } of this.cluster.hosts)
       if (coordinator.state?.volatile.nodes[node]?.epochsKnown !== true)
         return `${node} cannot take over: the coordinator has not received its epochs`;
-    return drbd?.problem;
+    return drbd?.problem ?? workloadProblem(this.cluster);
   }
 }
 
