@@ -113,8 +113,9 @@ export class Cgroups {
     return new GroupCgroup(this.root);
   }
 
-  /** For probe scripts and the clients of runtimes. A starting agent kills what is left there. No group has this name. */
+  /** For probe scripts and the clients of runtimes. A starting agent kills what is left there. */
   probes(): GroupCgroup {
+    // no group can have this name, and released agents use it too
     return this.group('.looks');
   }
 

@@ -1,14 +1,14 @@
-/** Runs Compose for a project, and reads the project's model as Compose resolves it. Supports Compose 1.29 and later. */
+/** Runs Compose for a project, and reads the project's model. Supports Compose 1.29, and 2.8 or later. */
 import { readdir, realpath, stat } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { parseEnv } from 'node:util';
-import { parse } from 'yaml';
-import * as z from 'zod';
 import { composeLocation } from '../../../schemas/resources/workloads.ts';
-import { readIfThere } from '../../system/index.ts';
+import { ignoring, readIfThere, textOf } from '../../system/index.ts';
 import { isExecutable } from '../diagnosis.ts';
 import type { Command } from '../workload/command.ts';
+import { isMissing } from '../workload/providers.ts';
 import { UnansweredError } from '../workload/workload.ts';
+import { type ComposeModel, modelOf } from './compose-model.ts';
 import { DOCKER_SOCKET } from './docker.ts';
 
 /** Reading the model starts a large program. It is repeated when the directory's files change, and after these times. */
@@ -16,76 +16,7 @@ const MODEL_MS = 300_000;
 const FAILED_MODEL_MS = 15_000;
 const READ_MS = 60_000;
 
-const externalsSchema = z
-  .record(z.string(), z.object({ name: z.string().optional(), external: z.unknown().optional() }).nullable())
-  .nullish();
-
-const configSchema = z.object({
-  name: z.string().optional(),
-  services: z.record(
-    z.string(),
-    z.object({
-      image: z.string().optional(),
-      restart: z.string().optional(),
-      profiles: z.array(z.string()).optional(),
-      scale: z.number().optional(),
-      deploy: z.object({ replicas: z.number().optional() }).optional(),
-      depends_on: z.record(z.string(), z.object({ condition: z.string().optional() })).optional(),
-      volumes: z.array(z.union([z.string(), z.object({ type: z.string(), source: z.string().optional() })])).optional(),
-    }),
-  ),
-  networks: externalsSchema,
-  volumes: externalsSchema,
-});
-
-export interface ComposeModel {
-  readonly name: string;
-  /** The services that `up` starts. `isJob`: it may exit with code 0. */
-  readonly services: ReadonlyMap<string, { readonly image: string; readonly isJob: boolean }>;
-  /** The sources of bind mounts. */
-  readonly binds: readonly string[];
-  readonly externals: readonly { readonly what: 'network' | 'volume'; readonly name: string }[];
-}
-
-/** What Compose 1 leaves out of `config`. */
-interface Legacy {
-  readonly name: string;
-  readonly profiles: readonly string[];
-}
-
-/** @param text the output of `compose config`. */
-export function modelOf(text: string, legacy?: Legacy): ComposeModel {
-  const config = configSchema.parse(parse(text, { maxAliasCount: -1 }));
-  const name = legacy?.name ?? config.name ?? '';
-  const active = Object.entries(config.services).filter(
-    ([, { profiles = [], scale, deploy }]) =>
-      (scale ?? deploy?.replicas) !== 0 &&
-      (legacy === undefined || profiles.length === 0 || profiles.some((one) => legacy.profiles.includes(one))),
-  );
-  const isAwaited = (service: string) =>
-    active.some(([, { depends_on }]) => depends_on?.[service]?.condition === 'service_completed_successfully');
-  const services = active.map(([service, { image, restart = '' }]) => {
-    const built = `${name}${legacy === undefined ? '-' : '_'}${service}`;
-    return [
-      service,
-      { image: image ?? built, isJob: /^(?:no$|on-failure)/.test(restart) || isAwaited(service) },
-    ] as const;
-  });
-  const sources = active
-    .flatMap(([, { volumes = [] }]) => volumes)
-    .map((one) => (typeof one === 'string' ? /^(.*?):/.exec(one)?.[1] : one.type === 'bind' ? one.source : undefined));
-  const externals = (['network', 'volume'] as const).flatMap((what) =>
-    Object.entries(config[`${what}s`] ?? {}).flatMap(([key, one]) =>
-      one?.external ? { what, name: one.name ?? key } : [],
-    ),
-  );
-  return {
-    name,
-    services: new Map(services),
-    binds: sources.flatMap((one) => (one?.startsWith('/') ? one : [])),
-    externals,
-  };
-}
+const OVERRIDE_FILE = /^(?:docker-)?compose\.override\.ya?ml$/;
 
 interface Program {
   readonly argv: readonly string[];
@@ -103,6 +34,32 @@ export class ComposeProject {
   constructor(path: string, command: Command) {
     ({ directory: this.directory, file: this.#file } = composeLocation(path));
     this.#command = command;
+  }
+
+  /** The names that the main file can have, unless COMPOSE_FILE gives another. */
+  get mainFileNames(): readonly string[] {
+    if (this.#file !== undefined) return [basename(this.#file)];
+    return ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml'];
+  }
+
+  async #variables(): Promise<NodeJS.Dict<string>> {
+    return parseEnv((await readIfThere(join(this.directory, '.env'))) ?? '');
+  }
+
+  async #names(): Promise<string[]> {
+    return (await readdir(this.directory).catch(ignoring(['ENOENT']))) ?? [];
+  }
+
+  /** The files that Compose may read, the main one first. Empty if there is none. */
+  async files(): Promise<string[]> {
+    if (this.#file !== undefined) return [this.#file];
+    const { COMPOSE_FILE, COMPOSE_PATH_SEPARATOR = ':' } = await this.#variables();
+    const names = await this.#names();
+    const mains = this.mainFileNames.filter((name) => names.includes(name));
+    const usual = mains.length === 0 ? [] : [...mains, ...names.filter((name) => OVERRIDE_FILE.test(name))];
+    return (COMPOSE_FILE ? COMPOSE_FILE.split(COMPOSE_PATH_SEPARATOR) : usual).map((one) =>
+      resolve(this.directory, one),
+    );
   }
 
   /** Runs Compose as root would in the project's directory. `env` enters it, because a spawn blocks on a hung disk. */
@@ -136,11 +93,14 @@ export class ComposeProject {
 
   /** @throws if the project cannot be read. */
   async model(): Promise<ComposeModel> {
-    const names = (await readdir(this.directory)).filter((name) => /\.(?:ya?ml|env)$/.test(name));
+    // without a file, Compose would search the directories above, which the policy has not allowed
+    const [main = join(this.directory, 'compose.yaml')] = await this.files();
+    if (await isMissing(main)) throw new Error(`${main} does not exist on this node`);
+    const names = (await this.#names()).filter((name) => /\.(?:ya?ml|env)$/.test(name));
     const stats = await Promise.all(names.map((name) => stat(join(this.directory, name)).catch(() => undefined)));
     const files = JSON.stringify([names, stats.map((one) => one?.ctimeMs)]);
     if (this.#cached?.files === files && performance.now() < this.#cached.untilMs) return await this.#cached.model;
-    const cached = { files, untilMs: performance.now() + MODEL_MS, model: this.#read() };
+    const cached = { files, untilMs: performance.now() + MODEL_MS, model: this.#read(main) };
     this.#cached = cached;
     return await cached.model.catch((error: unknown) => {
       cached.untilMs = performance.now() + FAILED_MODEL_MS;
@@ -148,15 +108,17 @@ export class ComposeProject {
     });
   }
 
-  async #read(): Promise<ComposeModel> {
+  async #read(main: string): Promise<ComposeModel> {
     const signal = AbortSignal.timeout(READ_MS);
     // Compose may have been upgraded
     this.#program = undefined;
     const { isLegacy } = await this.#programOf(signal);
-    const text = await this.run(['config'], signal);
+    const text = await this.run(['config'], signal).catch((error: unknown) => {
+      throw error instanceof UnansweredError ? error : new Error(`Compose cannot read ${main}: ${textOf(error)}`);
+    });
     if (!isLegacy) return modelOf(text);
-    const variables = parseEnv((await readIfThere(join(this.directory, '.env'))) ?? '');
-    const name = variables.COMPOSE_PROJECT_NAME || basename(await realpath(this.directory));
+    const variables = await this.#variables();
+    const name = variables.COMPOSE_PROJECT_NAME || basename(await realpath(dirname(main)));
     const profiles = variables.COMPOSE_PROFILES?.split(',') ?? [];
     return modelOf(text, { name: name.toLowerCase().replaceAll(/[^-_a-z0-9]/g, ''), profiles });
   }

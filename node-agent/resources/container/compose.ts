@@ -1,139 +1,158 @@
-/**
- * A Docker Compose project. Its containers are found by their labels, so a node can probe and stop them without the
- * project's files, which may be on a disk that another node has mounted.
- */
-import { realpath } from 'node:fs/promises';
+/** A Docker Compose project. */
+import { basename, resolve } from 'node:path';
+import * as z from 'zod';
 import type { BareOf } from '../../../schemas/resources/index.ts';
 import { aborted, textOf } from '../../system/index.ts';
-import { firstMissing, type IsProvided, isMissing } from '../workload/providers.ts';
+import { firstMissing, isMissing } from '../workload/providers.ts';
 import type { RuntimeContext } from '../workload/type.ts';
-import { isActive, UnansweredError, type Workload } from '../workload/workload.ts';
-import { type ComposeModel, ComposeProject } from './compose-project.ts';
-import { docker, exists, labelled } from './docker.ts';
-import { CONTAINER_SCOPES, type Container, secondsOf } from './engine.ts';
+import { type Instance, isActive, UnansweredError, type Workload } from '../workload/workload.ts';
+import { ComposeMembers, DIRECTORY, filesOf, ONE_OFF, PROJECT, SERVICE } from './compose-members.ts';
+import type { ComposeModel } from './compose-model.ts';
+import { ComposeProject } from './compose-project.ts';
+import { docker, exists } from './docker.ts';
+import { CONTAINER_SCOPES, type Container } from './engine.ts';
 
-const PROJECT = 'com.docker.compose.project';
-const DIRECTORY = 'com.docker.compose.project.working_dir';
-const SERVICE = 'com.docker.compose.service';
-const ONE_OFF = 'com.docker.compose.oneoff';
+/** A container, or the placeholder for a service that has none. */
+type Member = Instance & Partial<Pick<Container, 'inspected'>>;
 
-const labelOf = ({ inspected }: Container, label: string) => inspected.Config.Labels?.[label] ?? '';
+/** By service of the last start or adoption: true for a job. Later edits of the files do not concern a running project. */
+const rolesSchema = z.record(z.string(), z.boolean());
+type Roles = z.infer<typeof rolesSchema>;
 
-export class ComposeWorkload implements Workload<Container> {
+const labelOf = ({ inspected }: Member, label: string) => inspected?.Config.Labels?.[label] ?? '';
+
+export class ComposeWorkload implements Workload<Member> {
   readonly scopes = CONTAINER_SCOPES;
   readonly #path: string;
+  readonly #context: RuntimeContext;
   readonly #project: ComposeProject;
-  readonly #isProvided: IsProvided;
-  /** The model at the last start or adoption. Later edits of the files do not concern the running project. */
-  #model: ComposeModel | undefined;
-  /** Compose labels a container with the directory as it was entered, or with its real path. */
-  readonly #directories: Set<string>;
+  readonly #members: ComposeMembers;
 
-  constructor({ path }: BareOf<'compose'>, { command, isProvided }: RuntimeContext) {
+  constructor({ path }: BareOf<'compose'>, context: RuntimeContext) {
     this.#path = path;
-    this.#project = new ComposeProject(path, command);
-    this.#isProvided = isProvided;
-    this.#directories = new Set([this.#project.directory]);
+    this.#context = context;
+    this.#project = new ComposeProject(path, context.command);
+    this.#members = new ComposeMembers(this.#project);
   }
 
-  async inspect(signal: AbortSignal): Promise<readonly Container[]> {
+  async inspect(signal: AbortSignal): Promise<readonly Member[]> {
     if (!docker.isInstalled()) return [];
-    // the directory may be missing, or on a disk that hangs
-    const unlessStuck = <T>(work: Promise<T>) => Promise.race([work.catch(() => undefined), aborted(signal)]);
-    const real = await unlessStuck(realpath(this.#project.directory));
-    if (real !== undefined) this.#directories.add(real);
-    const listed = (await labelled(DIRECTORY, signal)).filter(({ Labels }) =>
-      this.#directories.has(Labels?.[DIRECTORY] ?? ''),
-    );
+    const { own } = await this.#members.list(signal);
+    // each `compose run` leaves a container behind
+    const listed = own.filter(({ Labels, State }) => Labels?.[ONE_OFF] !== 'True' || State !== 'exited');
     const inspected = await Promise.all(listed.map(({ Id }) => docker.inspect(Id, signal)));
     const containers = inspected.filter((one) => one !== undefined).toSorted((a, b) => a.name.localeCompare(b.name));
-    if (containers.some(isActive)) this.#model ??= await unlessStuck(this.#project.model());
-    return containers.map((one) => this.#judged(one));
+    if (containers.some(isActive) && this.#roles === undefined) {
+      const model = await Promise.race([this.#project.model().catch(() => undefined), aborted(signal)]);
+      if (model !== undefined) this.#saveRoles(model);
+    }
+    const roles = this.#roles;
+    const absent = withoutContainer(containers, roles).filter((service) => roles?.[service] === false);
+    const placeholder = { id: '', life: '', state: 'stopped', detail: 'has no container', autostart: false } as const;
+    return [
+      ...containers.map((one) => withRole(one, roles)),
+      ...absent.map((service) => ({ ...placeholder, name: `service ${service}` })),
+    ];
   }
 
-  /** Adds the container's role in the project. */
-  #judged(container: Container): Container {
-    const { unguardable: _, ...guardable } = container;
-    // `compose run --rm` is the usual one-off, and never needs a restart
-    if (labelOf(container, ONE_OFF) === 'True') return { ...guardable, optional: true };
-    const service = this.#model?.services.get(labelOf(container, SERVICE));
-    if (service === undefined && (this.#model !== undefined || !isActive(container)))
-      return { ...container, optional: true };
-    const { Status, ExitCode } = container.inspected.State;
-    if (Status !== 'exited' || ExitCode !== 0) return container;
-    if (service?.isJob === true) return { ...container, state: 'completed' };
-    return { ...container, detail: `${container.detail}; if it is a job, give it restart: "no"` };
+  get #roles(): Roles | undefined {
+    return rolesSchema.safeParse(this.#context.note.read()).data;
   }
 
-  async missing(containers: readonly Container[], signal: AbortSignal): Promise<string | undefined> {
+  #saveRoles({ services }: ComposeModel): void {
+    this.#context.note.write(Object.fromEntries([...services].map(([service, { isJob }]) => [service, isJob])));
+  }
+
+  async missing(members: readonly Member[], signal: AbortSignal): Promise<string | undefined> {
+    const { isProvided } = this.#context;
     if (!docker.isInstalled()) return 'Docker is not installed on this node';
     const problem = await docker.problem(signal);
     if (problem !== undefined) return problem;
-    if (await isMissing(this.#path))
-      return this.#isProvided(this.#path) ? undefined : `${this.#path} does not exist on this node`;
     const model = await this.#project.model().catch((error: unknown) => {
       if (error instanceof UnansweredError) throw error;
-      return `Compose cannot read ${this.#path}: ${textOf(error)}`;
+      return textOf(error);
     });
-    if (typeof model === 'string') return model;
-    return (await this.#nameConflict(model, containers, signal)) ?? (await this.#missingPart(model, signal));
+    // the error names the file that is missing, such as an `env_file`; if it stays missing, `create` fails
+    if (typeof model === 'string') return model.match(/\/[^\s:;'"]+/g)?.some(isProvided) === true ? undefined : model;
+    return (await this.#conflict(model, members, signal)) ?? (await this.#missingPart(model, signal));
   }
 
-  /** The project's name selects its containers and volumes. */
-  async #nameConflict({ name }: ComposeModel, own: readonly Container[], signal: AbortSignal) {
-    const other = own.map((one) => labelOf(one, PROJECT)).find((project) => project !== name);
-    if (other !== undefined)
-      return `${this.#path} is the Compose project ${name}, but has containers of project ${other}, whose volumes a start would not use; set COMPOSE_PROJECT_NAME=${other} in its .env, or remove them`;
-    const elsewhere = (await labelled(`${PROJECT}=${name}`, signal))
-      .map(({ Labels }) => Labels?.[DIRECTORY] ?? '')
-      .find((directory) => !this.#directories.has(directory));
-    if (elsewhere === undefined) return undefined;
-    return `the Compose project ${name} has containers from ${elsewhere || 'another directory'}; remove them, or set another COMPOSE_PROJECT_NAME in ${this.#project.directory}/.env`;
+  /** Finds containers that a start would replace with different ones, and so cut off from their data. */
+  async #conflict({ name }: ComposeModel, own: readonly Member[], signal: AbortSignal): Promise<string | undefined> {
+    const inEnv = `in ${this.#project.directory}/.env`;
+    const used = (await this.#project.files()).map((file) => basename(file));
+    for (const one of own.filter(({ inspected }) => inspected !== undefined)) {
+      const project = labelOf(one, PROJECT);
+      if (project !== name)
+        return `${one.name} belongs to the Compose project ${project}, and a start would use the volumes of project ${name}; set COMPOSE_PROJECT_NAME=${project} ${inEnv}, or remove the container`;
+      const files = filesOf(one.inspected?.Config.Labels);
+      for (const file of files.filter((path) => !used.includes(basename(path))))
+        if (!(await isMissing(resolve(labelOf(one, DIRECTORY), file))))
+          return `${one.name} was created with ${file}, which a start would not use; name the directory in the document and set COMPOSE_FILE=${files.join(':')} ${inEnv}, or remove the container`;
+    }
+    const other = (await this.#members.list(signal)).others.find(({ Labels }) => Labels?.[PROJECT] === name);
+    if (other === undefined) return undefined;
+    return `container ${other.Names[0]?.slice(1)} belongs to another Compose project named ${name}, from ${filesOf(other.Labels).join(', ')}; remove it, or set another COMPOSE_PROJECT_NAME ${inEnv}`;
   }
 
-  async #missingPart({ services, externals, binds }: ComposeModel, signal: AbortSignal): Promise<string | undefined> {
-    for (const [service, { image }] of services)
-      if (!(await exists('image', image, signal)))
-        return `the image ${image} of service ${service} is not on this node; pull or build it in ${this.#project.directory}`;
+  async #missingPart({ services, externals, paths }: ComposeModel, signal: AbortSignal): Promise<string | undefined> {
+    for (const [service, { images }] of services)
+      if (!(await Promise.all(images.map((image) => exists('image', image, signal)))).includes(true))
+        return `the image ${images[0]} of service ${service} is not on this node; pull or build it in ${this.#project.directory}`;
     for (const { what, name } of externals)
       if (!(await exists(what, name, signal)))
         return `the external ${what} ${name} does not exist on this node; docker ${what} create ${name}`;
-    const path = await firstMissing(binds, this.#isProvided);
-    return path === undefined ? undefined : `the project mounts ${path}, which does not exist on this node`;
+    const path = await firstMissing(paths, this.#context.isProvided);
+    return path === undefined ? undefined : `${this.#path} mounts ${path}, which does not exist on this node`;
   }
 
-  disableAutostart({ id }: Container, signal: AbortSignal): Promise<void> {
+  disableAutostart({ id }: Member, signal: AbortSignal): Promise<void> {
     return docker.disableRestart(id, signal);
   }
 
   /** Applies changed files and images, unless a part of the project runs already. */
-  async create(containers: readonly Container[], signal: AbortSignal): Promise<void> {
-    if (await isMissing(this.#path)) throw new Error(`${this.#path} does not exist on this node`);
-    this.#model = await this.#project.model();
-    await this.#project.up(['--no-start', ...(containers.some(isActive) ? ['--no-recreate'] : [])], signal);
+  async create(members: readonly Member[], signal: AbortSignal): Promise<void> {
+    this.#saveRoles(await this.#project.model());
+    await this.#project.up(['--no-start', ...(members.some(isActive) ? ['--no-recreate'] : [])], signal);
   }
 
-  async launch(containers: readonly Container[], signal: AbortSignal): Promise<void> {
+  async launch(members: readonly Member[], signal: AbortSignal): Promise<void> {
     // Compose would create and start a container that the guard does not know
-    const model = await this.#project.model();
-    const created = new Set(containers.flatMap((one) => (one.optional === true ? [] : labelOf(one, SERVICE))));
-    const absent = [...model.services.keys()].find((service) => !created.has(service));
+    const { services } = await this.#project.model();
+    const required = members.filter(({ optional }) => optional !== true);
+    const [absent] = withoutContainer(required, Object.fromEntries(services));
     if (absent !== undefined) throw new Error(`Compose has created no container for service ${absent}`);
-    await this.#project.up(['--detach', '--no-recreate'], signal).catch((error: unknown) => {
-      // Compose also gives up while Docker still has its requests
-      throw new UnansweredError(textOf(error), { cause: error });
+    await this.#project.up(['--detach', '--no-recreate'], signal).catch(async (error: unknown) => {
+      // Compose also gives up while Docker still has its requests. An inspection waits for a start that is under way.
+      await Promise.all(required.flatMap(({ id }) => (id === '' ? [] : docker.inspect(id, signal))));
+      throw error;
     });
   }
 
-  async stop(containers: readonly Container[], graceMs: number | undefined, signal: AbortSignal): Promise<void> {
-    const [first] = containers;
-    if (graceMs !== 0 && first !== undefined) {
-      const timeout = graceMs === undefined ? [] : ['--timeout', secondsOf(graceMs)];
-      // Compose knows the order. Without its files, the containers stop together.
-      await this.#project
-        .run(['--project-name', labelOf(first, PROJECT), 'stop', ...timeout], signal)
-        .catch(() => undefined);
-    }
-    await Promise.all(containers.map(({ id }) => docker.stop(id, graceMs, signal)));
+  /** Each container gets its own `stop_grace_period`: with the whole timeout, the first could use up the time of the last. */
+  async stop(members: readonly Member[], graceMs: number | undefined, signal: AbortSignal): Promise<void> {
+    const [first] = members;
+    // Compose knows the order. Without its files, the containers stop together.
+    if (graceMs !== 0 && first !== undefined)
+      await this.#project.run(['--project-name', labelOf(first, PROJECT), 'stop'], signal).catch(() => undefined);
+    await Promise.all(members.map(({ id }) => docker.stop(id, graceMs === 0 ? 0 : undefined, signal)));
   }
+}
+
+/** The keys of `services` that have no container. */
+function withoutContainer(members: readonly Member[], services: object = {}): string[] {
+  const created = members.filter((one) => labelOf(one, ONE_OFF) !== 'True').map((one) => labelOf(one, SERVICE));
+  return Object.keys(services).filter((service) => !created.includes(service));
+}
+
+function withRole(container: Container, roles: Roles | undefined): Member {
+  const { unguardable: _, ...guardable } = container;
+  // `compose run --rm` is the usual one-off, and never needs a restart
+  if (labelOf(container, ONE_OFF) === 'True') return { ...guardable, optional: true };
+  const isJob = roles?.[labelOf(container, SERVICE)];
+  if (isJob === undefined && (roles !== undefined || !isActive(container))) return { ...container, optional: true };
+  const { Status, ExitCode } = container.inspected.State;
+  if (Status !== 'exited' || ExitCode !== 0) return container;
+  if (isJob === true) return { ...container, state: 'completed' };
+  return { ...container, detail: `${container.detail}; if it is a job, give it restart: "no"` };
 }

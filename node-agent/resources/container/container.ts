@@ -38,7 +38,7 @@ export function containerWorkload(
       );
       const path = await firstMissing(binds, isProvided);
       if (path !== undefined) return `${container.name} mounts ${path}, which does not exist on this node`;
-      return await container.engine.problem(signal);
+      return await container.engine.problem(signal, container);
     },
     disableAutostart: (one, signal) => one.engine.disableRestart(one.id, signal),
     create: async () => undefined,

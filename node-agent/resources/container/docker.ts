@@ -10,9 +10,17 @@ import { type Container, containerOf, type Engine, inspectedSchema, secondsOf } 
 
 export const DOCKER_SOCKET = '/run/docker.sock';
 const DAEMON_JSON = '/etc/docker/daemon.json';
+/** Docker creates these anew when it starts. */
+const BUILT_IN_NETWORKS = ['bridge', 'host', 'none'];
 const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
 
-const listedSchema = z.array(z.object({ Id: z.string(), Labels: z.record(z.string(), z.string()).nullish() }));
+const listedSchema = z.object({
+  Id: z.string(),
+  Names: z.array(z.string()),
+  State: z.string(),
+  Labels: z.record(z.string(), z.string()).nullish(),
+});
+export type Listed = z.infer<typeof listedSchema>;
 
 class NotFoundError extends Error {}
 
@@ -57,7 +65,11 @@ export const docker = {
     if (answer === undefined) return undefined;
     return containerOf(docker, inspectedSchema.parse(answer), { prefix: 'docker', slice: defaultSlice() });
   },
-  async problem(signal) {
+  async problem(signal, container?: Container) {
+    // `docker network prune` removes the networks of stopped containers
+    for (const [name, { NetworkID }] of Object.entries(container?.inspected.NetworkSettings?.Networks ?? {}))
+      if (!BUILT_IN_NETWORKS.includes(name) && !(await exists('network', NetworkID || name, signal)))
+        return `the network ${name} of ${container?.name} was removed from this node; create both again`;
     const { CgroupDriver } = z.object({ CgroupDriver: z.string() }).parse(await call('GET', '/info', signal));
     if (CgroupDriver === 'systemd') return undefined;
     return `Docker uses the cgroup driver ${CgroupDriver}, so the guard could not fence its containers; set "exec-opts": ["native.cgroupdriver=systemd"] in ${DAEMON_JSON} and restart Docker`;
@@ -75,9 +87,9 @@ export const docker = {
 } as const satisfies Engine;
 
 /** The containers that have this label, running or not. */
-export async function labelled(label: string, signal: AbortSignal): Promise<z.infer<typeof listedSchema>> {
+export async function labelled(label: string, signal: AbortSignal): Promise<Listed[]> {
   const filters = encodeURIComponent(JSON.stringify({ label: [label] }));
-  return listedSchema.parse(await call('GET', `/containers/json?all=1&filters=${filters}`, signal));
+  return z.array(listedSchema).parse(await call('GET', `/containers/json?all=1&filters=${filters}`, signal));
 }
 
 export async function exists(

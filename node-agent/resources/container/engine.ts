@@ -5,6 +5,10 @@ import { lastLines } from '../workload/command.ts';
 import { scopeOfProcess } from '../workload/machine.ts';
 import type { Instance } from '../workload/workload.ts';
 
+const healthSchema = z
+  .object({ Status: z.string(), Log: z.array(z.object({ Output: z.string() })).nullish() })
+  .nullish();
+
 /** The fields of `docker inspect` and `podman inspect` that are used. */
 export const inspectedSchema = z.object({
   Id: z.string().regex(/^[0-9a-f]{64}$/),
@@ -15,7 +19,9 @@ export const inspectedSchema = z.object({
     ExitCode: z.number(),
     OOMKilled: z.boolean(),
     StartedAt: z.string(),
-    Health: z.object({ Status: z.string(), Log: z.array(z.object({ Output: z.string() })).nullish() }).nullish(),
+    Health: healthSchema,
+    /** Podman 3. */
+    Healthcheck: healthSchema,
   }),
   Config: z.object({
     Labels: z.record(z.string(), z.string()).nullish(),
@@ -29,6 +35,9 @@ export const inspectedSchema = z.object({
     Cgroups: z.string().optional(),
   }),
   Mounts: z.array(z.object({ Type: z.string(), Source: z.string().optional() })).nullish(),
+  NetworkSettings: z
+    .object({ Networks: z.record(z.string(), z.object({ NetworkID: z.string().optional() })).nullish() })
+    .nullish(),
   Pod: z.string().optional(),
   Dependencies: z.array(z.string()).nullish(),
 });
@@ -44,8 +53,8 @@ export interface Engine {
   isInstalled(): boolean;
   /** @returns undefined if there is no container with this name or id. */
   inspect(name: string, signal: AbortSignal): Promise<Container | undefined>;
-  /** Why the guard could not fence any container that the engine starts now, and the fix. */
-  problem(signal: AbortSignal): Promise<string | undefined>;
+  /** Why the engine could not start containers, or this one, so that the guard can fence them; and the fix. */
+  problem(signal: AbortSignal, container?: Container): Promise<string | undefined>;
   disableRestart(id: string, signal: AbortSignal): Promise<void>;
   start(id: string, signal: AbortSignal): Promise<void>;
   /** As `Workload.stop`. */
@@ -62,26 +71,26 @@ export const hasRestartPolicy = ({ HostConfig }: Inspected) =>
 export const secondsOf = (ms: number) => String(Math.ceil(ms / 1_000));
 
 /**
- * @param place where the engine's systemd cgroup driver runs the container: the prefix of its scope, and the default slice.
- * @param flaw the engine's own reason why the container cannot be guarded.
+ * @param location where the engine's systemd cgroup driver runs the container: the prefix of its scope, and the default slice.
+ * @param refusal the engine's own reason why the container cannot be guarded.
  */
 export function containerOf(
   engine: Engine,
   inspected: Inspected,
-  place: { readonly prefix: string; readonly slice: string },
-  flaw?: string,
+  location: { readonly prefix: string; readonly slice: string },
+  refusal?: string,
 ): Container {
   const { Id: id, State, HostConfig } = inspected;
   const name = `container ${nameOf(inspected)}`;
-  const scope = `${place.prefix}-${id}.scope`;
+  const scope = `${location.prefix}-${id}.scope`;
   const found = State.Pid === 0 ? undefined : scopeOfProcess(State.Pid, (segment) => segment === scope);
-  const slice = HostConfig.CgroupParent || place.slice;
+  const slice = HostConfig.CgroupParent || location.slice;
   const cgroup = found ?? (slice.endsWith('.slice') ? cgroupAt(controlGroupOf(slice, scope))?.path : undefined);
   const removed = 'is removed when it stops; create it without --rm, or write `service` for the unit that runs it';
   const unscoped = `is not in a systemd scope of its own, so the guard could not kill it; create it again with the systemd cgroup driver`;
   const problem = HostConfig.AutoRemove
     ? removed
-    : (flaw ?? (found === null || cgroup === undefined ? unscoped : undefined));
+    : (refusal ?? (found === null || cgroup === undefined ? unscoped : undefined));
   return {
     engine,
     inspected,
@@ -96,7 +105,13 @@ export function containerOf(
   };
 }
 
-function stateOf({ Status, Health, ExitCode, OOMKilled }: Inspected['State']): Pick<Instance, 'state' | 'detail'> {
+function stateOf({
+  Status,
+  Healthcheck,
+  Health = Healthcheck,
+  ExitCode,
+  OOMKilled,
+}: Inspected['State']): Pick<Instance, 'state' | 'detail'> {
   if (Status === 'paused') return { state: 'paused' };
   if (Status === 'exited' || Status === 'stopped')
     return { state: 'stopped', detail: `exited with code ${ExitCode}${OOMKilled ? ' (out of memory)' : ''}` };

@@ -33,7 +33,12 @@ export function podmanOf(command: Command): Engine {
       });
       const [inspected] = z.array(inspectedSchema).parse(parseJson(text));
       if (inspected === undefined) return undefined;
-      const container = containerOf(podman, inspected, { prefix: 'libpod', slice: 'machine.slice' }, flawOf(inspected));
+      const container = containerOf(
+        podman,
+        inspected,
+        { prefix: 'libpod', slice: 'machine.slice' },
+        refusalOf(inspected),
+      );
       // a restart policy is refused, because Podman before 5.1 cannot change it
       return { ...container, autostart: false };
     },
@@ -46,7 +51,7 @@ export function podmanOf(command: Command): Engine {
   return podman;
 }
 
-function flawOf(inspected: Inspected): string | undefined {
+function refusalOf(inspected: Inspected): string | undefined {
   const { HostConfig, Config, Pod = '', Dependencies } = inspected;
   if (hasRestartPolicy(inspected))
     return `has a restart policy, so Podman would start it without a lease; podman update --restart=no ${nameOf(inspected)} (before Podman 5.1, create it again without --restart)`;

@@ -37,6 +37,8 @@ export function domainWorkload({ domain }: BareOf<'vm'>, { command, isProvided }
       });
       if (info === undefined) return [];
       const field = (key: string) => new RegExp(`^${key}: +(.*)$`, 'm').exec(info)?.[1] ?? '';
+      // virsh also accepts a UUID
+      if (field('Name') !== domain) return [];
       const isPaused = field('State') === 'paused';
       const state = isPaused
         ? (await virsh(signal, 'domstate', '--reason', '--domain', domain)).trim()
@@ -101,6 +103,6 @@ function cgroupOf(domain: string): string | null | undefined {
   const read = (path: string) => tolerating(['ENOENT', 'ESRCH'], () => readFileSync(path, 'utf8'), '');
   const pid = Number(read(`/run/libvirt/qemu/${domain}.pid`));
   // the file outlives a killed QEMU
-  if (!read(`/proc/${pid}/cmdline`).includes(`\0guest=${domain},`)) return undefined;
+  if (!read(`/proc/${pid}/cmdline`).split(/[\0,]/).includes(`guest=${domain}`)) return undefined;
   return scopeOfProcess(pid, (segment) => SCOPES.test(segment));
 }

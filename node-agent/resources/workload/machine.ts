@@ -60,16 +60,28 @@ export function installDropIns(): Promise<void> {
 
 const RECORDS = '/run/holdfast/workloads';
 
+/** A JSON value that lasts until the reboot. */
+export interface Note {
+  /** Undefined if there is none. */
+  read(): unknown;
+  write(value: object): void;
+}
+
+export function noteOf(key: string): Note {
+  const file = `${RECORDS}/${createHash('sha256').update(key).digest('hex').slice(0, 32)}.json`;
+  return {
+    read: () => parseJson(tolerating(['ENOENT'], () => readFileSync(file, 'utf8'), '')),
+    write: (value) => void writeIfChanged(file, JSON.stringify(value)),
+  };
+}
+
 /** @param key identifies the workload on this node. */
 export function workloadMachine(key: string): WorkloadMachine {
-  const file = `${RECORDS}/${createHash('sha256').update(key).digest('hex').slice(0, 32)}.json`;
+  const note = noteOf(key);
   return {
     clock: systemClock,
     permits: permitsOf(installDropIns),
-    record: {
-      read: () => recordSchema.safeParse(parseJson(tolerating(['ENOENT'], () => readFileSync(file, 'utf8'), ''))).data,
-      write: (record) => void writeIfChanged(file, JSON.stringify(record)),
-    },
+    record: { read: () => recordSchema.safeParse(note.read()).data, write: note.write },
     cgroupAt: (path) => new Cgroup(path),
     hasScope: (pattern) => cgroupAt('/')?.hasUnit(pattern) === true,
     watchScopes: (pattern, started) => sharedSystemd.watchJobs(pattern, started),

@@ -159,7 +159,9 @@ export class WorkloadResource implements Resource {
   }
 
   #health(instances: readonly Observed[]): Probe {
-    for (const { name, runs, optional } of instances) if (runs && optional !== true) this.#expected.add(name);
+    for (const { name, state, runs, optional } of instances)
+      if (state === 'completed') this.#expected.delete(name);
+      else if (runs && optional !== true) this.#expected.add(name);
     return health(instances, this.#expected);
   }
 
@@ -182,7 +184,7 @@ export class WorkloadResource implements Resource {
     const instances = await inspected.catch(textOf);
     if (typeof instances === 'string')
       return this.#isRuntimeProvided?.() === true ? undefined : { reason: instances, passes: true };
-    const reason = await this.#refusal(instances, signal);
+    const reason = await this.#refusal(instances, this.#machine.clock.limit(this.#timeouts.monitorMs));
     return reason === undefined ? undefined : { reason };
   }
 
@@ -244,13 +246,13 @@ export class WorkloadResource implements Resource {
     for (; ; await this.#machine.clock.sleep(HEALTH_POLL_MS)) {
       signal.throwIfAborted();
       const instances = await this.#observe(signal);
-      const stray = instances.find(({ runs, cgroup = '' }) => runs && !this.#held.includes(cgroup));
+      const unguarded = instances.find(({ runs, cgroup = '' }) => runs && !this.#held.includes(cgroup));
       // even a start that fails here leaves them running until the stop has ended
       const held: Outcome = this.#holdsMore ? await hold() : { ok: true }; // mutant: workload/hold-strays
       if (!held.ok) return held;
-      if (stray !== undefined && stray.unguardable === undefined && stray.optional !== true)
+      if (unguarded !== undefined && unguarded.unguardable === undefined && unguarded.optional !== true)
         return fail(
-          `${stray.name} runs in ${stray.cgroup}, which the guard was not given; a default cgroup parent of Docker has to be in /etc/docker/daemon.json`,
+          `${unguarded.name} runs in ${unguarded.cgroup}, which the guard was not given; a default cgroup parent of Docker has to be in /etc/docker/daemon.json`,
           'hard',
         );
       const found = this.#health(instances);

@@ -4,7 +4,7 @@ import { exclusiveKeyNames } from '../../../schemas/resources/index.ts';
 import { cgroupAt, silent, textOf } from '../../system/index.ts';
 import type { Providers, ResourceType } from '../resource.ts';
 import { type Command, commandIn } from './command.ts';
-import { installDropIns, workloadMachine } from './machine.ts';
+import { installDropIns, type Note, noteOf, workloadMachine } from './machine.ts';
 import { type IsProvided, mayProvidePath, mayProvideRuntime, providersOf } from './providers.ts';
 import { type WorkloadDeclaration, type WorkloadOptions, WorkloadResource } from './resource.ts';
 import type { Workload } from './workload.ts';
@@ -13,6 +13,8 @@ import type { Workload } from './workload.ts';
 export interface RuntimeContext {
   readonly command: Command;
   readonly isProvided: IsProvided;
+  /** For the next agent. */
+  readonly note: Note;
 }
 
 export function workloadType<Declaration extends WorkloadDeclaration>(
@@ -23,13 +25,17 @@ export function workloadType<Declaration extends WorkloadDeclaration>(
     command: Command,
     providers: () => Providers,
     options: Pick<WorkloadOptions, 'log' | 'isPreflight'>,
-  ) =>
-    new WorkloadResource(declared, {
+  ) => {
+    const key = exclusiveKeyNames(declared).join();
+    const own = noteOf(`runtime of ${key}`);
+    const note = options.isPreflight ? { ...own, write: () => undefined } : own;
+    return new WorkloadResource(declared, {
       ...options,
-      workload: workloadOf(declared, { command, isProvided: (path) => mayProvidePath(providers(), path) }),
-      machine: workloadMachine(exclusiveKeyNames(declared).join()),
+      workload: workloadOf(declared, { command, note, isProvided: (path) => mayProvidePath(providers(), path) }),
+      machine: workloadMachine(key),
       isRuntimeProvided: () => mayProvideRuntime(providers(), declared),
     });
+  };
   return {
     async create(declared, { cgroups, log, isPreflight = false, providersOf: providers }) {
       if (cgroups === undefined || cgroupAt('/') === undefined)

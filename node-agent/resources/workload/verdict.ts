@@ -30,7 +30,7 @@ export function health(instances: readonly Observed[], expected: ReadonlySet<str
   if (down !== undefined) return failed(sentenceOf(down));
   const removed = [...expected].find((name) => instances.every((one) => one.name !== name));
   if (removed !== undefined) return failed(`${removed} was removed`);
-  if (ended) return failed('nothing of it runs');
+  if (ended) return failed('no container or guest is running');
   const unhealthy = required.find(({ state }) => state === 'unhealthy');
   if (unhealthy !== undefined) return failedProbe(sentenceOf(unhealthy));
   const paused = required.find(({ state }) => state === 'paused');

@@ -1,6 +1,6 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
-import { modelOf } from './compose-project.ts';
+import { modelOf } from './compose-model.ts';
 
 test('the model of Compose 2 has the images, jobs, bind mounts and external objects of the project', () => {
   const model = modelOf(`name: shop
@@ -20,17 +20,18 @@ services:
     depends_on: { db: { condition: service_healthy }, migrate: { condition: service_completed_successfully } }
 networks: { default: { name: shop_default }, proxy: { name: edge, external: true } }
 volumes: { cache: { name: shop_cache } }
+secrets: { key: { file: /srv/shop/key }, token: { environment: TOKEN } }
 `);
   deepEqual(model, {
     name: 'shop',
     services: new Map([
-      ['db', { image: 'db:1', isJob: false }],
-      ['migrate', { image: 'app', isJob: true }],
-      ['seed', { image: 'app', isJob: true }],
-      ['retried', { image: 'app', isJob: true }],
-      ['web', { image: 'shop-web', isJob: false }],
+      ['db', { images: ['db:1'], isJob: false }],
+      ['migrate', { images: ['app'], isJob: true }],
+      ['seed', { images: ['app'], isJob: true }],
+      ['retried', { images: ['app'], isJob: false }],
+      ['web', { images: ['shop-web', 'shop_web'], isJob: false }],
     ]),
-    binds: ['/srv/shop/db'],
+    paths: ['/srv/shop/db', '/srv/shop/key'],
     externals: [{ what: 'network', name: 'edge' }],
   });
 });
@@ -45,10 +46,10 @@ volumes: { cache: { external: true, name: cache } }
   deepEqual(modelOf(text, { name: 'shop', profiles: ['full'] }), {
     name: 'shop',
     services: new Map([
-      ['web', { image: 'shop_web', isJob: false }],
-      ['mail', { image: 'mail', isJob: false }],
+      ['web', { images: ['shop_web'], isJob: false }],
+      ['mail', { images: ['mail'], isJob: false }],
     ]),
-    binds: ['/srv/shop/www'],
+    paths: ['/srv/shop/www'],
     externals: [{ what: 'volume', name: 'cache' }],
   });
 });
