@@ -24,6 +24,7 @@ secrets: { key: { file: /srv/shop/key }, token: { environment: TOKEN } }
 `);
   deepEqual(model, {
     name: 'shop',
+    root: 'db',
     services: new Map([
       ['db', { images: ['db:1'], isJob: false }],
       ['migrate', { images: ['app'], isJob: true }],

@@ -32,6 +32,8 @@ export interface ComposeModel {
   readonly name: string;
   /** The services that `up` starts. `images`: one of them is needed. `isJob`: it may exit with code 0. */
   readonly services: ReadonlyMap<string, { readonly images: readonly string[]; readonly isJob: boolean }>;
+  /** Set if a service waits for the health or completion of another: a service that depends on none. */
+  readonly root?: string;
   /** The sources of bind mounts, secrets and configs. */
   readonly paths: readonly string[];
   readonly externals: readonly { readonly what: 'network' | 'volume'; readonly name: string }[];
@@ -68,8 +70,14 @@ export function modelOf(text: string, legacy?: Legacy): ComposeModel {
       one?.external ? { what, name: one.name ?? key } : [],
     ),
   );
+  const dependencies = ([, { depends_on = {} }]: (typeof active)[number]) => Object.values(depends_on);
+  const waits = active
+    .flatMap(dependencies)
+    .some(({ condition = 'service_started' }) => condition !== 'service_started');
+  const [root] = (waits && active.find((one) => dependencies(one).length === 0)) || [];
   return {
     name,
+    ...(root === undefined ? {} : { root }),
     services: new Map(services),
     paths: [...sources, ...files].flatMap((one) => (one?.startsWith('/') ? one : [])),
     externals,

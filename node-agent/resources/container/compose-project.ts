@@ -76,6 +76,15 @@ export class ComposeProject {
     await this.run(['up', '--no-build', ...(isLegacy ? [] : ['--pull', 'never']), ...options], signal);
   }
 
+  /** Creates the project's networks, volumes and containers, and starts nothing. */
+  async create({ root }: ComposeModel, options: readonly string[], signal: AbortSignal): Promise<void> {
+    const { isLegacy } = await this.#programOf(signal);
+    if (!isLegacy || root === undefined) return await this.up(['--no-start', ...options], signal);
+    // in Compose 1, `up --no-start` waits forever for conditions, and `create` makes no networks or volumes
+    await this.up(['--no-start', ...options, '--', root], signal);
+    await this.run(['create', '--no-build', ...options], signal);
+  }
+
   async #programOf(signal: AbortSignal): Promise<Program> {
     this.#program ??= await this.#findProgram(signal);
     return this.#program;

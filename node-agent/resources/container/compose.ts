@@ -112,8 +112,9 @@ export class ComposeWorkload implements Workload<Member> {
 
   /** Applies changed files and images, unless a part of the project runs already. */
   async create(members: readonly Member[], signal: AbortSignal): Promise<void> {
-    this.#saveRoles(await this.#project.model());
-    await this.#project.up(['--no-start', ...(members.some(isActive) ? ['--no-recreate'] : [])], signal);
+    const model = await this.#project.model();
+    this.#saveRoles(model);
+    await this.#project.create(model, members.some(isActive) ? ['--no-recreate'] : [], signal);
   }
 
   async launch(members: readonly Member[], signal: AbortSignal): Promise<void> {
