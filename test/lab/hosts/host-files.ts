@@ -8,7 +8,16 @@ import { repoRoot } from '../tools/paths.ts';
 import { enabledHere, imageFiles, systemdFiles, systemdPlan } from './systemd.ts';
 
 /** Directories that are bound from the machine's disk, so that their content can be read there while the host is off. */
-const diskDirs = ['/var/lib/holdfast', '/srv', '/var/log', '/var/tmp', '/root'] as const;
+const diskDirs = [
+  '/var/lib/holdfast',
+  '/srv',
+  '/var/log',
+  '/var/tmp',
+  '/root',
+  // container engines keep overlayfs layers here, which cannot be on an overlay themselves
+  '/var/lib/docker',
+  '/var/lib/containers',
+] as const;
 
 /**
  * Overlay mounts of a host. The root has only the machine below it; where packages put files they are a layer between.

@@ -3,7 +3,7 @@
  * nothing of its own accord. What it could do to the machine (sysctls, /sys) is read-only.
  */
 import { existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Finished } from '../tools/command.ts';
 import { until } from '../tools/until.ts';
 
@@ -55,11 +55,12 @@ export function systemdFiles(roots: readonly string[]): Map<string, string | nul
   return files;
 }
 
+const UNMASKED_IN_IMAGES = /^(systemd-journald\.|dbus\.|containerd\.|docker\.|podman|libvirt|virt)/;
+
 /** As `systemdFiles`, for a host with a root of its own: it has a journal, and starts at boot what was enabled on it. */
 export function imageFiles(image: string): Map<string, string | null> {
   const files = systemdFiles([image]);
-  for (const unit of ['systemd-journald.socket', 'systemd-journald.service'])
-    files.delete(`/etc/systemd/system/${unit}`);
+  for (const path of files.keys()) if (UNMASKED_IN_IMAGES.test(basename(path))) files.delete(path);
   return files.set('/etc/systemd/system/lab.target', `${bootTarget}Wants=multi-user.target\n`);
 }
 
@@ -92,6 +93,6 @@ export async function systemdBooted(host: {
       last = `${result.stdout} ${result.stderr}`.trim();
       return /^(running|degraded)/.test(last);
     },
-    { deadlineMs: 20_000, everyMs: 20, what: `systemd of ${host.name} to be up (it says: ${last})` },
+    { deadlineMs: 90_000, everyMs: 20, what: `systemd of ${host.name} to be up (it says: ${last})` },
   );
 }

@@ -27,6 +27,8 @@ export interface ClusterOptions {
   allow?: readonly string[];
   /** PID 1 of the nodes. */
   init?: LabOptions['init'];
+  /** The root file system of the nodes and the spare hosts. */
+  image?: string;
   /** Additional Debian packages for the hosts. */
   packages?: readonly string[];
   observe?: ObserverOptions;
@@ -87,6 +89,7 @@ export class Cluster {
     const lab = await Lab.create({
       hosts: [...names, ...(options.spare ?? [])],
       ...(options.init === undefined ? {} : { init: options.init }),
+      ...(options.image === undefined ? {} : { image: options.image }),
       ...(options.packages === undefined ? {} : { packages: options.packages }),
     });
     try {

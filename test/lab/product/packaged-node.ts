@@ -74,6 +74,20 @@ export async function installNode(
   await host.mustExec(['systemctl', 'enable', '--quiet', '--now', 'holdfast.service']);
 }
 
+/** `installNode` for a host with an image, which does not see the repository and so gets a copy of the executable. */
+export async function installNodeOnImage(
+  host: Host,
+  deb: string,
+  product: Product,
+  allow: readonly string[],
+): Promise<void> {
+  const binary = `${LIB}/holdfast`;
+  await host.writeFile('/etc/dpkg/dpkg.cfg.d/lab', `path-exclude=${binary}\n`);
+  await host.mustExec(['mkdir', '-p', LIB]);
+  await copyFile(product.binary, await host.path(binary));
+  await installNode(host, deb, product, allow, { binary });
+}
+
 /** The policy that a node needs to run addresses and the service `server`. */
 export const SERVER_POLICY = ['vip=192.0.2.0/24', 'ocf=holdfast-test:server'];
 
@@ -97,8 +111,8 @@ export async function removeNode(host: Host): Promise<void> {
 }
 
 /** The tail of the agent's log. */
-export async function agentLog(host: Host): Promise<string> {
-  return (await host.readFile(LOG).catch(() => '')).slice(-2_000);
+export async function agentLog(host: Host, length = 2_000): Promise<string> {
+  return (await host.readFile(LOG).catch(() => '')).slice(-length);
 }
 
 /** Freezes or kills the agent, and keeps systemd from restarting it after it is killed. */

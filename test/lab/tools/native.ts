@@ -20,6 +20,13 @@ export async function fakeWatchdogLibrary(): Promise<string> {
   return await compiled('fake-watchdog', ['-shared', '-fPIC'], source);
 }
 
+/** The disk image of the test guest, a boot sector. Needs an x86 assembler. */
+export async function guestDisk(powerButton: 'obeyed' | 'ignored'): Promise<string> {
+  const flags = ['-nostdlib', '-static', '-Wl,--oformat=binary,-Ttext=0x7c00,--build-id=none'];
+  if (powerButton === 'ignored') flags.push('-DIGNORES_BUTTON');
+  return await compiled(`lab-guest-${powerButton}`, flags, join(import.meta.dirname, 'native/lab-guest.S'));
+}
+
 async function compiled(
   name: string,
   flags: readonly string[],
