@@ -4,6 +4,7 @@
  *   hosts/       machines, their networks and disks
  *   product/     Holdfast on them: coordinator, agents, command line, also of other versions
  *   services/    services for groups, and programs that tests start beside them
+ *   workloads/   Docker, Compose, Podman and libvirt on the hosts; it has an index of its own
  *   power/       fence devices that switch the hosts' power
  *   observers/   address holders over time, and client downtime
  *   scenarios/   the tests, by subject; steps.ts has their shared steps
