@@ -2,8 +2,11 @@
  * `npm run bench:failover`: a client's downtime after a power loss, a planned move, a killed web server and a cold
  * start, and whether a pulled cable ever causes two owners. Compares Holdfast, keepalived and Pacemaker in one run,
  * with the same hosts, the same nginx and address, and the same client, which sends a request every 20 ms.
+ * Holdfast and Pacemaker are also compared with the web server in a Docker container.
  */
 import { type Client, installNginx, Lab, labUnavailable, monotonicMs, nginx, ocf, VIP } from '../test/lab/index.ts';
+import { workloadsUnavailable } from '../test/lab/workloads/index.ts';
+import { webContainer } from './lib/container.ts';
 import {
   beyond,
   type ContenderName,
@@ -12,9 +15,10 @@ import {
   overview,
   type Results,
   ratios,
+  runsContainer,
   titles,
 } from './lib/failover-tables.ts';
-import { startHoldfast } from './lib/holdfast.ts';
+import { startHoldfast, startHoldfastWithContainer } from './lib/holdfast.ts';
 import { startKeepalived } from './lib/keepalived.ts';
 import { type BenchOptions, benchOptions, wanted } from './lib/options.ts';
 import { startPacemaker } from './lib/pacemaker.ts';
@@ -30,6 +34,8 @@ interface Contender {
   readonly rhythmMs: number;
   /** The monitor interval, if the service is polled. The kill comes at a random point within it. */
   readonly pollMs?: number;
+  /** The name of the web server's main process. Default: nginx. */
+  readonly process?: string;
   readonly start: (title: string) => Promise<Stack>;
 }
 
@@ -53,12 +59,25 @@ const contenders: Record<ContenderName, Contender> = {
     pollMs: 10_000,
     start: (title) => startPacemaker(title, three),
   },
+  'holdfast-container': {
+    rhythmMs: 1_000,
+    process: webContainer.name,
+    start: (title) => startHoldfastWithContainer(title, two),
+  },
+  'pacemaker-container': {
+    rhythmMs: 1_000,
+    pollMs: 10_000,
+    process: webContainer.name,
+    start: (title) => startPacemaker(title, two, '10s', 'container'),
+  },
 };
+
+const containerScenarios = ['power', 'move', 'kill'];
 
 /** How long a pulled cable stays out: longer than any contender needs to decide. */
 const cableOutMs = 15_000;
 
-type Scenario = (stack: Stack, client: Client, rhythmMs: number) => Promise<Measured>;
+type Scenario = (stack: Stack, client: Client, rhythmMs: number, process: string) => Promise<Measured>;
 
 const scenarios: Record<string, Scenario> = {
   power: async (stack, client, rhythmMs) => {
@@ -86,11 +105,11 @@ const scenarios: Record<string, Scenario> = {
     return { outageMs, startsMs, overlapMs: await overlapSince(stack, movedMs) };
   },
 
-  kill: async (stack, client, rhythmMs) => {
+  kill: async (stack, client, rhythmMs, process) => {
     const owner = await servingHost(client);
     await pause(Math.random() * rhythmMs);
     const killedMs = monotonicMs();
-    if (killAll(stack.lab.host(owner), 'nginx') === 0) throw new Error(`no nginx runs on ${owner}`);
+    if (killAll(stack.lab.host(owner), process) === 0) throw new Error(`no ${process} runs on ${owner}`);
     await answersSteadily(client, killedMs, 2_000);
     const startsMs = await stack.ownStarts();
     const outageMs = client.longestGap(killedMs);
@@ -164,6 +183,12 @@ function runsOf(options: BenchOptions, scenario: string): number {
   return slow ? Math.min(options.runs, options.quick ? 1 : 3) : options.runs;
 }
 
+function applies(scenario: string, key: ContenderName, stack: Stack): boolean {
+  if (runsContainer(key)) return containerScenarios.includes(scenario);
+  if (scenario === 'kill') return stack.watchesService;
+  return scenario !== 'all-cables' || key.startsWith('holdfast');
+}
+
 async function measure(key: ContenderName, options: BenchOptions, results: Results): Promise<void> {
   const contender = contenders[key];
   progress(`${titles[key]}: starting`);
@@ -172,12 +197,11 @@ async function measure(key: ContenderName, options: BenchOptions, results: Resul
     const client = await startClient(stack.lab);
     for (const [scenario, carryOut] of Object.entries(scenarios)) {
       if (!wanted(options, scenario) && options.only?.some((part) => part in scenarios)) continue;
-      if (scenario === 'kill' && !stack.watchesService) continue;
-      if (scenario === 'all-cables' && !key.startsWith('holdfast')) continue;
+      if (!applies(scenario, key, stack)) continue;
       for (let run = 0; run < runsOf(options, scenario); run++) {
         await stack.healthy();
         const rhythmMs = scenario === 'kill' ? (contender.pollMs ?? contender.rhythmMs) : contender.rhythmMs;
-        const measured = await carryOut(stack, client, rhythmMs);
+        const measured = await carryOut(stack, client, rhythmMs, contender.process ?? 'nginx');
         results[key] ??= {};
         results[key][scenario] ??= [];
         results[key][scenario].push(measured);
@@ -200,7 +224,9 @@ async function main(): Promise<void> {
   const own = await ownTimesAlone(options);
   for (const key of Object.keys(contenders) as ContenderName[]) {
     if (!wanted(options, key) && options.only?.some((part) => part in contenders)) continue;
-    await measure(key, options, results);
+    const unavailable = runsContainer(key) ? await workloadsUnavailable() : undefined;
+    if (unavailable === undefined) await measure(key, options, results);
+    else progress(`${titles[key]}: skipped: ${unavailable}`);
   }
   await record(
     about,

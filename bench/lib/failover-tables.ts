@@ -28,8 +28,12 @@ export const titles = {
   'keepalived-100ms': 'keepalived 0.1 s',
   'pacemaker-2': 'Pacemaker 2 nodes',
   'pacemaker-3': 'Pacemaker 3 nodes',
+  'holdfast-container': 'Holdfast, container',
+  'pacemaker-container': 'Pacemaker, container',
 } as const;
 export type ContenderName = keyof typeof titles;
+
+export const runsContainer = (name: ContenderName): boolean => name.endsWith('-container');
 
 const scenarios = {
   power: 'power loss → service answers',
@@ -87,7 +91,7 @@ export function ratios(results: Results): string {
         const own = outagesMs(results, ours, scenario);
         const cells = peers.map((peer) => {
           const theirs = outagesMs(results, peer, scenario);
-          if (own === undefined || theirs === undefined) return '–';
+          if (own === undefined || theirs === undefined || runsContainer(ours) !== runsContainer(peer)) return '–';
           return `${(summarize(own).median / summarize(theirs).median).toFixed(2)} ×`;
         });
         return [titles[ours], scenarios[scenario], ...cells];
@@ -103,7 +107,7 @@ export function ratios(results: Results): string {
  */
 export function beyond(results: Results, own: OwnTimes): string {
   const rows = present(results)
-    .filter((name) => !movesOnlyTheAddress(name))
+    .filter((name) => !movesOnlyTheAddress(name) && !runsContainer(name))
     .flatMap((name) =>
       timed.flatMap((scenario) => {
         const found = results[name]?.[scenario];
@@ -122,6 +126,7 @@ export function beyond(results: Results, own: OwnTimes): string {
         ];
       }),
     );
+  if (rows.length === 0) return '';
   const head = ['', '', 'beyond nginx’s own', 'beyond all resources’ own', 'their starts, as reported'];
   const { start, stop } = own;
   const byHand = `nginx by its OCF agent, by hand on an idle host: start ${seconds(start.values)}; stop ${seconds(stop.values)}.`;

@@ -1,4 +1,7 @@
 import { Cluster, documentOf, resources } from '../../test/lab/index.ts';
+import { installNodeOnImage, quickPackage } from '../../test/lab/product/packaged-node.ts';
+import { workloadImage } from '../../test/lab/workloads/index.ts';
+import { installContainer, webContainer } from './container.ts';
 import type { Stack } from './stack.ts';
 
 /**
@@ -13,18 +16,45 @@ export async function startHoldfast(
 ): Promise<Stack & { readonly cluster: Cluster }> {
   const document = documentOf(names, moves === 'all' ? [resources.vip, resources.nginx] : [resources.vip], { lease });
   const cluster = await Cluster.start({ hosts: names, document });
-  const { lab, observer, product } = cluster;
   if (moves === 'address')
-    for (const host of lab.hosts.values())
+    for (const host of cluster.lab.hosts.values())
       await host.unit('nginx', ['nginx', '-g', 'daemon off;'], { enabled: true }).start();
+  return stackOf(name, names, cluster, moves === 'all');
+}
+
+/** Holdfast's packaged units with the default lease, and one group: the address and a Docker container. */
+export async function startHoldfastWithContainer(name: string, names: readonly string[]): Promise<Stack> {
+  const image = await workloadImage(12);
+  const cluster = await Cluster.start({ hosts: [], spare: names, init: 'systemd', image, document: null, pollMs: 300 });
+  try {
+    const deb = await quickPackage(cluster.lab.dir);
+    for (const host of cluster.lab.hosts.values()) {
+      await installContainer(host);
+      await installNodeOnImage(host, deb, cluster.product, ['vip=192.0.2.0/24', webContainer.rule]);
+    }
+    await cluster.product.apply(documentOf(names, [resources.vip, `      - container: ${webContainer.name}`]));
+  } catch (error) {
+    await cluster.close();
+    throw error;
+  }
+  return stackOf(name, names, cluster, true);
+}
+
+function stackOf(
+  name: string,
+  names: readonly string[],
+  cluster: Cluster,
+  watchesService: boolean,
+): Stack & { readonly cluster: Cluster } {
+  const { lab, observer, product } = cluster;
   return {
     name,
     names,
     lab,
     observer,
     cluster,
-    watchesService: moves === 'all',
-    healthy: () => cluster.healthy('web', 60_000),
+    watchesService,
+    healthy: () => cluster.healthy('web', 60_000, names.length),
     async move(_from, to) {
       await product.mustCli(['move', 'web', '--to', to, '--wait', '30s']);
     },

@@ -1,7 +1,18 @@
 /** Corosync and Pacemaker as Debian ships them, with their defaults; no fencing, so that none of its time is counted. */
-import { type Host, installNginx, Lab, nginx, type Observer, until, VIP } from '../../test/lab/index.ts';
+import {
+  type Host,
+  installNginx,
+  Lab,
+  type LabOptions,
+  nginx,
+  type Observer,
+  until,
+  VIP,
+} from '../../test/lab/index.ts';
+import { IMAGE, workloadImage } from '../../test/lab/workloads/index.ts';
+import { installContainer, webContainer } from './container.ts';
 import { peerPackages } from './peer-packages.ts';
-import type { Stack } from './stack.ts';
+import type { Service, Stack } from './stack.ts';
 
 const dirs = {
   '/var/lib/pacemaker': '750',
@@ -39,20 +50,32 @@ ${nodes.join('')}}
 `;
 }
 
-/** The group of the benchmark: the address and nginx, as Holdfast has it. */
-function groupXml(monitor: string): string {
-  const value = (id: string, params: Readonly<Record<string, string>>) =>
+type Params = Readonly<Record<string, string>>;
+
+/** The service of the benchmark's group, and the hosts that it needs. */
+interface Setup {
+  readonly labOptions: () => Promise<Omit<LabOptions, 'hosts'>>;
+  /** Installs the service, and starts Corosync and Pacemaker. */
+  readonly equip: (lab: Lab, host: Host) => Promise<void>;
+  /** The name of its agent of the provider `heartbeat`. */
+  readonly agent: string;
+  readonly params: Params;
+}
+
+/** The group of the benchmark: the address and the service, as Holdfast has it. */
+function groupXml({ agent, params }: Setup, monitor: string): string {
+  const value = (id: string, params: Params) =>
     Object.entries(params)
       .map(([name, text]) => `<nvpair id="${id}-${name}" name="${name}" value="${text}"/>`)
       .join('');
-  const primitive = (id: string, type: string, params: Readonly<Record<string, string>>, timeout: string) =>
+  const primitive = (id: string, type: string, params: Params, timeout: string) =>
     `<primitive id="${id}" class="ocf" provider="heartbeat" type="${type}"><instance_attributes id="${id}-a">${value(id, params)}</instance_attributes><operations><op id="${id}-m" name="monitor" interval="${monitor}" timeout="${timeout}"/></operations></primitive>`;
   const address = primitive('vip', 'IPaddr2', { ip: VIP, cidr_netmask: '24', nic: 'eth0' }, '20s');
-  return `<group id="web">${address}${primitive('nginx', 'nginx', nginx.params, '30s')}</group>`;
+  return `<group id="web">${address}${primitive(agent, agent, params, '30s')}</group>`;
 }
 
 /** Accounts, directories and units that the packages' scripts would have made. */
-async function equip(lab: Lab, host: Host): Promise<void> {
+async function equipForNginx(lab: Lab, host: Host): Promise<void> {
   await installNginx(host);
   const passwd = await host.readFile('/etc/passwd');
   const group = await host.readFile('/etc/group');
@@ -75,23 +98,57 @@ async function equip(lab: Lab, host: Host): Promise<void> {
     .start();
 }
 
+/** The image has Debian's units, which the laboratory masks on a new host. */
+async function equipForContainer(lab: Lab, host: Host): Promise<void> {
+  await installContainer(host);
+  await host.writeFile('/etc/corosync/corosync.conf', corosyncConf(lab));
+  const units = ['corosync.service', 'pacemaker.service'];
+  await host.mustExec(['systemctl', 'unmask', ...units]);
+  await host.mustExec(['systemctl', 'enable', '--now', ...units]);
+}
+
+const setups: Readonly<Record<Service, Setup>> = {
+  nginx: {
+    labOptions: async () => ({ packages: peerPackages }),
+    equip: equipForNginx,
+    agent: 'nginx',
+    params: nginx.params,
+  },
+  container: {
+    labOptions: async () => ({
+      init: 'systemd',
+      image: await workloadImage(12, ['corosync', 'pacemaker', 'pacemaker-cli-utils', 'resource-agents']),
+    }),
+    equip: equipForContainer,
+    agent: 'docker',
+    // `reuse` starts the existing container, as Holdfast does; the default creates and removes one each time
+    params: { name: webContainer.name, image: IMAGE, reuse: 'true' },
+  },
+};
+
 export interface PacemakerStack extends Stack {
   readonly monitor: string;
 }
 
 /** @param monitor pause between two monitors of each resource; 10 s is what the agents' meta-data advise. */
-export async function startPacemaker(name: string, names: readonly string[], monitor = '10s'): Promise<PacemakerStack> {
-  const lab = await Lab.create({ hosts: names, packages: peerPackages });
+export async function startPacemaker(
+  name: string,
+  names: readonly string[],
+  monitor = '10s',
+  service: Service = 'nginx',
+): Promise<PacemakerStack> {
+  const setup = setups[service];
+  const lab = await Lab.create({ hosts: names, ...(await setup.labOptions()) });
   try {
     const observer = await lab.observe();
-    for (const host of lab.hosts.values()) await equip(lab, host);
+    for (const host of lab.hosts.values()) await setup.equip(lab, host);
     const stack = stackOf(name, names, lab, observer, monitor);
     await stack.online();
     const first = lab.host(names[0] ?? '');
     await first.mustExec(['crm_attribute', '-n', 'stonith-enabled', '-v', 'false']);
     if (names.length === 2) await first.mustExec(['crm_attribute', '-n', 'no-quorum-policy', '-v', 'ignore']);
     await first.mustExec(['crm_attribute', '-t', 'rsc_defaults', '-n', 'resource-stickiness', '-v', '100']);
-    await first.mustExec(['cibadmin', '-C', '-o', 'resources', '-X', groupXml(monitor)]);
+    await first.mustExec(['cibadmin', '-C', '-o', 'resources', '-X', groupXml(setup, monitor)]);
     await until(() => observer.holders(VIP).length === 1, { deadlineMs: 60_000, what: 'Pacemaker to start the group' });
     await stack.healthy();
     return stack;

@@ -5,6 +5,9 @@
 import { readFileSync } from 'node:fs';
 import { Client, type Host, type Lab, monotonicMs, type Observer, until, VIP } from '../../test/lab/index.ts';
 
+/** What answers the client: nginx on the node, or a web server in a Docker container. */
+export type Service = 'nginx' | 'container';
+
 export interface Stack {
   readonly name: string;
   readonly lab: Lab;
