@@ -28,6 +28,7 @@ wait $!
 /**
  * systemd makes the mounts of a real machine shared, but not those of a container, which a host is. A dockerd that has
  * to enable forwarding also drops forwarded packets by default, including those for Podman's published ports.
+ * systemd-tmpfiles-setup.service, which hosts mask, would remove Podman's address reservations of the last boot.
  */
 const BOOT_UNIT = `[Unit]
 DefaultDependencies=no
@@ -38,6 +39,7 @@ RemainAfterExit=yes
 ExecStart=/bin/mount --make-rshared /
 ExecStart=/sbin/sysctl --write net.ipv4.ip_forward=1
 ExecStart=/sbin/iptables --policy FORWARD ACCEPT
+ExecStart=/bin/systemd-tmpfiles --boot --remove podman.conf
 [Install]
 WantedBy=sysinit.target
 `;

@@ -16,11 +16,13 @@ const workloads = [shop, wiki, blog, billing];
 const startsOn = async (stage: Stage, host: Host) =>
   Object.values(await stage.histories(host)).map((history) => history.filter((entry) => entry === 'start').length);
 
-/** Cuts the power, and boots without an agent, so that only the runtimes could start something. */
-async function assertBootStartsNothing(stage: Stage, host: Host): Promise<void> {
+/** Cuts the owner's power, and boots it without an agent, so that only the runtimes could start something. */
+async function assertBootStartsNothing(stage: Stage): Promise<void> {
+  const { owner: host, standby } = stage;
   const before = await startsOn(stage, host);
   await host.mustExec(['systemctl', 'disable', '--quiet', 'holdfast.service']);
   await host.powerCut();
+  await stage.runOn(standby);
   await host.boot();
   await lasting(5_000, 'the runtimes to start what they would');
   deepEqual(await startsOn(stage, host), before);
@@ -64,9 +66,7 @@ for (const debian of DEBIANS)
     });
 
     await stage.step(t, 'nothing starts at the boot of a former owner', async () => {
-      const { owner, standby } = stage;
-      await assertBootStartsNothing(stage, owner);
-      await stage.runOn(standby);
+      await assertBootStartsNothing(stage);
       await stage.healthy();
     });
 

@@ -6,7 +6,7 @@ import { deepEqual, equal } from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { signalAll } from '../../index.ts';
 import { composeProject, container, domain, historyOf, LOG_DIR, type Workload } from '../../workloads/index.ts';
-import { pidsOf } from '../steps.ts';
+import { lasting, pidsOf } from '../steps.ts';
 import { billing, DEBIANS, type Stage, workloadTest } from './stage.ts';
 
 /** Fails once the test has created the file, until the container starts again. */
@@ -82,7 +82,14 @@ async function guestSteps(stage: Stage, t: TestContext): Promise<void> {
 
 for (const debian of DEBIANS)
   workloadTest('workloads are monitored', { debian, workloads }, async (stage, t) => {
-    await stage.deploy(workloads, { keys });
+    await stage.step(t, 'a monitor reports a failing health check', async () => {
+      await stage.deploy(workloads, { keys: () => ({ interval: '2s' }) });
+      const fail = (name: string) => stage.owner.writeFile(`${LOG_DIR}/${name}.unhealthy`, '');
+      await restarts(stage, ['shop', 'wiki', 'blog'], fail);
+    });
+
+    await stage.apply(workloads, { keys });
+    await lasting(6_000, 'the last monitor of the short interval');
     const kill = (name: string) => signalAll(pidsOf(stage.owner, name), 'SIGKILL');
 
     await stage.step(t, 'a crash is seen by event', () =>
@@ -97,10 +104,4 @@ for (const debian of DEBIANS)
     });
 
     await guestSteps(stage, t);
-
-    await stage.step(t, 'a monitor reports a failing health check', async () => {
-      await stage.apply(workloads, { keys: () => ({ interval: '2s' }) });
-      const fail = (name: string) => stage.owner.writeFile(`${LOG_DIR}/${name}.unhealthy`, '');
-      await restarts(stage, ['shop', 'wiki', 'blog'], fail);
-    });
   });

@@ -161,7 +161,10 @@ export class Stage {
     await this.untilGroups(
       'both nodes to be eligible',
       ({ state, candidates, outage }) =>
-        state === 'running' && candidates.filter(({ eligible }) => eligible).length === 2 && outage?.settling !== true,
+        state === 'running' &&
+        candidates.filter(({ eligible }) => eligible).length === 2 &&
+        outage?.voters.length === 2 &&
+        outage.settling !== true,
     );
     for (const [name, { risk }] of Object.entries((await this.status()).groups))
       equal(risk, undefined, `${name} has a risk: ${JSON.stringify(risk)}`);
