@@ -62,6 +62,9 @@ const RUNC_INSTEAD_OF_CRUN = '[engine]\nruntime = "runc"\n';
 export const LIBVIRT_CGROUPS = '/etc/systemd/system/libvirtd.service.d/cgroups.conf';
 const LIBVIRT_CGROUPS_TEXT = '[Service]\nBindReadOnlyPaths=/etc/libvirt/blank:/sys/fs/cgroup/cgroup.controllers\n';
 
+/** virtlogd writes the guests' serial logs. At a shutdown, libvirt 11 lets it stop before the guests do. */
+const VIRTLOGD_ORDER = '[Unit]\nBefore=libvirtd.service\n';
+
 /** The skip reason if this machine cannot run the workloads, else undefined. */
 export async function workloadsUnavailable(): Promise<string | undefined> {
   if (process.arch !== 'x64') return 'the test guest needs an x86-64 machine';
@@ -77,6 +80,7 @@ export async function prepareRuntimes(host: Host, engines: readonly Engine[] = [
   await host.mustExec(['systemctl', 'enable', '--quiet', '--now', 'lab-runtimes.service']);
   await host.writeFile('/etc/libvirt/blank', '\n');
   await host.writeFile(LIBVIRT_CGROUPS, LIBVIRT_CGROUPS_TEXT);
+  await host.writeFile('/etc/systemd/system/virtlogd.service.d/order.conf', VIRTLOGD_ORDER);
   await host.mustExec(['sh', '-ec', 'systemctl daemon-reload; systemctl restart libvirtd.service']);
   const hasOldCrun = /^crun version 1\.8\b/.test(await host.mustExec(['crun', '--version']));
   await host.writeFile('/etc/containers/containers.conf', CONTAINERS_CONF + (hasOldCrun ? RUNC_INSTEAD_OF_CRUN : ''));
