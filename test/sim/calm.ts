@@ -158,7 +158,9 @@ export class Calm {
       const isSettled = all.every(
         ([, { state, outage }]) => state === 'running' && outage?.settling !== true && outage?.abstaining === undefined,
       );
-      const owned = isSettled ? all.filter(([, group]) => group.owner === owner.node) : [];
+      // a restore waits for the longest lease that was ever in force, and then for every node
+      const isRestoring = statusNow(cluster)?.restored !== undefined;
+      const owned = isSettled && !isRestoring ? all.filter(([, group]) => group.owner === owner.node) : [];
       const named = new Map(owned.map(([name, group]) => [name, successor(group)]));
       for (const [name, node] of named) if (node === undefined) named.delete(name);
       // `fencing` plays the groups that wait for a proof; no other group depends on `shared`
