@@ -14,6 +14,9 @@ export const EDGE = 'edge';
 
 export const runsWorkloads = (version: Version): boolean => version === 'new' || version === 'older guard';
 
+/** The resources that are addresses in every edited document, so that no service or timer is replaced. */
+const LOOSE_ADDRESSES = LOOSE.slice(-2);
+
 const TIMES = { timeouts: { start: '20s', stop: '8s', monitor: '4s' }, interval: '5s' };
 
 export class WorkloadLayout {
@@ -31,7 +34,7 @@ export class WorkloadLayout {
     this.#namesEngine = random.chance(0.5);
     if (this.#capable.length === 0) return;
     const isMixed = isEdited && this.#capable.length < hosts.length;
-    const replaced = isMixed ? [] : ['web', 'mail', ...LOOSE.filter((_, index) => index % 2 === 1)];
+    const replaced = isMixed ? [] : ['web', 'mail', ...LOOSE_ADDRESSES];
     for (const id of [...replaced, 'guest', 'shop']) this.types.set(id, random.pick(TYPES));
     if (isMixed || random.chance(0.3)) this.#added.app = { on: [...hosts], resources: [this.#written({ id: 'shop' })] };
     if (!random.chance(0.3)) return;
@@ -41,7 +44,7 @@ export class WorkloadLayout {
 
   /** The workload that replaces this resource, with the same failure policy. */
   #written(resource: WrittenResource): WrittenResource {
-    const { vip: _vip, service: _service, id = '', ...policy } = resource;
+    const { vip: _vip, id = '', ...policy } = resource;
     const type = this.types.get(id);
     if (type === undefined) return resource;
     const container = this.#namesEngine ? { name: id, engine: 'docker' as const } : id;
