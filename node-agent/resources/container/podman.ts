@@ -2,7 +2,10 @@
 import * as z from 'zod';
 import { parseJson, textOf } from '../../system/index.ts';
 import { findExecutable, isExecutable } from '../diagnosis.ts';
+import { sharedSystemd } from '../service/drop-in.ts';
+import { isDown } from '../service/state.ts';
 import type { Command } from '../workload/command.ts';
+import { UnansweredError } from '../workload/workload.ts';
 import {
   containerOf,
   type Engine,
@@ -19,9 +22,11 @@ import {
  */
 const IN_OWN_UNIT = '--quiet --wait --pipe --collect -p KillMode=process -p UnsetEnvironment=INVOCATION_ID'.split(' ');
 
+const startUnitOf = (id: string) => `holdfast-podman-start-${id}.service`;
+
 export function podmanOf(command: Command): Engine {
-  const change = async (args: readonly string[], signal: AbortSignal) => {
-    await command('systemd-run', [...IN_OWN_UNIT, findExecutable('podman') ?? 'podman', ...args], signal);
+  const change = async (args: readonly string[], signal: AbortSignal, options: readonly string[] = []) => {
+    await command('systemd-run', [...IN_OWN_UNIT, ...options, findExecutable('podman') ?? 'podman', ...args], signal);
   };
   const podman: Engine = {
     name: 'podman',
@@ -33,6 +38,10 @@ export function podmanOf(command: Command): Engine {
       });
       const [inspected] = z.array(inspectedSchema).parse(parseJson(text));
       if (inspected === undefined) return undefined;
+      // an answer would count as proof that no start is pending
+      const unit = startUnitOf(inspected.Id);
+      if (!isDown((await sharedSystemd.activity(unit)).active))
+        throw new UnansweredError(`an earlier podman start has not ended; systemctl status ${unit}`);
       const container = containerOf(
         podman,
         inspected,
@@ -44,7 +53,7 @@ export function podmanOf(command: Command): Engine {
     },
     problem: async () => undefined,
     disableRestart: async () => undefined,
-    start: (id, signal) => change(['start', id], signal),
+    start: (id, signal) => change(['start', id], signal, ['--unit', startUnitOf(id)]),
     stop: (id, graceMs, signal) =>
       change(['stop', '--ignore', ...(graceMs === undefined ? [] : ['--time', secondsOf(graceMs)]), id], signal),
   };
