@@ -17,10 +17,12 @@ const PACKAGES: readonly string[] = [
   ...['systemd', 'systemd-sysv', 'dbus', 'udev', 'kmod', 'init-system-helpers', 'busybox-static'],
   ...['iproute2', 'iputils-ping', 'iputils-arping', 'openssh-server', 'procps', 'psmisc', 'curl', 'e2fsprogs'],
   ...['drbd-utils', 'lvm2', 'resource-agents', 'mariadb-server', 'nginx', 'libstdc++6', 'libgcc-s1', 'ca-certificates'],
+  ...['nfs-kernel-server', 'docker.io', 'docker-compose', 'libvirt-daemon-system', 'libvirt-clients'],
+  'qemu-system-x86',
 ];
 /** No program reads these; they are a third of the tree. */
 const EXCLUDED = ['/usr/share/man/*', '/usr/share/doc/*', '/usr/share/locale/*'];
-const ROOT_SIZE = '1600M';
+const ROOT_SIZE = '2600M';
 export const DATA_SIZE = '192M';
 /** DRBD keeps its own data at the end of the disk. */
 const DATA_FILES_SIZE = '190M';
