@@ -32,7 +32,7 @@ export interface WorkloadMachine {
 /** The runtimes stop after the agent, which needs them to stop its groups in order. */
 const ORDER_DROP_IN = `# Written by Holdfast, whose configuration names containers or virtual machines.
 [Unit]
-After=docker.service containerd.service libvirtd.service virtqemud.service libvirt-guests.service virt-guest-shutdown.target
+After=docker.service containerd.service libvirtd.service virtqemud.service virtlogd.service libvirt-guests.service virt-guest-shutdown.target
 `;
 
 let installed: Promise<void> | undefined;
