@@ -19,14 +19,22 @@ import { DEBIANS, workloadTest } from './stage.ts';
 
 const directoryOf = (name: string) => `/srv/disks/${name}`;
 
+// dockerd mounts such a volume once more, below /var/lib/docker
+const project = composeProject('blog', 8083, {
+  web: composeService('blog', ['data:/data']),
+  volumes: { data: { driver_opts: { type: 'none', o: 'bind', device: `${directoryOf('blog')}/data` } } },
+});
+/** The project with its file on the disk, so that a standby has only the empty mount point. */
+const projectOnDisk = {
+  ...project,
+  resource: { compose: directoryOf('blog') },
+  rule: `compose=${directoryOf('blog')}`,
+};
+
 const workloads = [
   container('docker', 'shop', 8081, ['--mount', `type=bind,source=${directoryOf('shop')},target=/data`]),
   container('podman', 'wiki', 8082, ['-v', `${directoryOf('wiki')}:/data`]),
-  // dockerd mounts such a volume once more, below /var/lib/docker
-  composeProject('blog', 8083, {
-    web: composeService('blog', ['data:/data']),
-    volumes: { data: { driver_opts: { type: 'none', o: 'bind', device: `${directoryOf('blog')}/data` } } },
-  }),
+  projectOnDisk,
   domain('billing', { disk: `${directoryOf('billing')}/guest.img` }),
 ];
 
@@ -43,12 +51,14 @@ for (const debian of DEBIANS)
     { debian, workloads, allow: ['mount=/srv/disks/*'], skip },
     async (stage, t) => {
       const disks = new Map<string, SharedDisk>();
+      await project.define(stage.owner);
       for (const { name } of workloads) {
         const disk = await SharedDisk.create(stage.cluster.lab, { name, sizeMb: 16 });
         disks.set(name, disk);
         for (const host of stage.hosts) await host.mustExec(['mkdir', '-p', directoryOf(name)]);
         await disk.fill(stage.owner, '/mnt', async () => {
           await stage.owner.mustExec(['mkdir', '/mnt/data']);
+          await stage.owner.mustExec(['cp', '/srv/blog/compose.yaml', '/mnt']);
           await writeGuestDisk(stage.owner, '/mnt/guest.img');
         });
       }
