@@ -194,7 +194,7 @@ export class Actions {
   async #probe(resource: Resource, recurring: boolean, wasFailed: boolean, signal: AbortSignal): Promise<Probe> {
     const probe = await resource.probe({ recurring, signal });
     // The guard must know the holdings of an adopted resource. Those of a failed resource may have changed.
-    const isFound = probe.state === 'running' && (!recurring || wasFailed);
+    const isFound = probe.state === 'running' && (!recurring || wasFailed || this.holdings.isRefused(resource));
     const holdsMore = probe.state !== 'stopped' && probe.holdsMore === true;
     const needsHold = isFound || holdsMore; // mutant: hold-first/more
     if (needsHold && this.#options.state().want === 'up') {

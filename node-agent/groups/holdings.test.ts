@@ -46,3 +46,15 @@ it('a stop releases the cgroups that the resource has listed earlier', async () 
   state.listed = ['/b'];
   deepEqual([await verifyStop(), [...state.held]], [{ ok: true }, []]);
 });
+
+it('a resource counts as refused until the guard accepts its holdings', async () => {
+  let isFull = true;
+  const hold = async () => {
+    if (isFull) throw new GuardError('full', 'the limit is reached');
+  };
+  const holdings = new GroupHoldings({ hold, unhold: hold }, 'db');
+  const resource = { holdings: async () => [{ kind: 'cgroup', path: '/a' }] } as Resource;
+  deepEqual([(await holdings.hold(resource)).ok, holdings.isRefused(resource)], [false, true]);
+  isFull = false;
+  deepEqual([(await holdings.hold(resource)).ok, holdings.isRefused(resource)], [true, false]);
+});

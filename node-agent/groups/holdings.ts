@@ -8,6 +8,7 @@ export class GroupHoldings {
   readonly #group: string;
   /** Resources whose holdings a forced stop has released. Their stop commands may still be running. */
   readonly #released = new WeakSet<Resource>();
+  readonly #refused = new WeakSet<Resource>();
   /** The cgroups that the guard was given. A resource stops listing one that is gone, as of a recreated container. */
   readonly #cgroups = new WeakMap<Resource, Set<string>>();
 
@@ -31,8 +32,10 @@ export class GroupHoldings {
         if (holding.kind === 'cgroup') cgroups.add(holding.path);
         await this.#guard.hold(this.#group, holding);
       }
+      this.#refused.delete(resource);
       return { ok: true };
     } catch (error) {
+      this.#refused.add(resource);
       return { ok: false, severity: 'soft', reason: `the guard cannot protect it: ${textOf(error)}` };
     }
   }
@@ -51,6 +54,11 @@ export class GroupHoldings {
     }
     this.#released.add(resource);
     return true;
+  }
+
+  /** True if the last `hold` failed. */
+  isRefused(resource: Resource): boolean {
+    return this.#refused.has(resource);
   }
 
   isReleased(resource: Resource | undefined): boolean {

@@ -1,10 +1,12 @@
 /**
- * Finds the containers of a Compose project by their labels: those that were created from its main file, in its
- * directory. A node can therefore probe and stop them without the files, which may be on a disk that it has not mounted.
+ * Finds the containers of a Compose project by their labels: those in its directory that have its main file or
+ * its name. A node can therefore probe and stop them without the files, which may be on a disk that it has not mounted.
  */
 import { realpath } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
+import * as z from 'zod';
 import { aborted } from '../../system/index.ts';
+import type { Note } from '../workload/machine.ts';
 import type { ComposeProject } from './compose-project.ts';
 import { type Listed, labelled } from './docker.ts';
 
@@ -22,17 +24,34 @@ type Labels = Readonly<Record<string, string>> | null | undefined;
 /** The files that a container was created from. Compose 1 gives relative paths. */
 export const filesOf = (labels: Labels): string[] => labels?.[FILES]?.split(',') ?? [];
 
+/** Every value that the labels have had since the boot: a running project outlives edits of its files and links. */
+const identitySchema = z.object({
+  /** Compose labels a container with the path as it was entered. */
+  directories: z.array(z.string()),
+  mainFiles: z.array(z.string()),
+  names: z.array(z.string()),
+});
+type Identity = z.infer<typeof identitySchema>;
+
 export class ComposeMembers {
   readonly #project: ComposeProject;
-  /** Every known spelling of the directory: Compose labels a container with the path as it was entered. */
-  readonly #directories: Set<string>;
-  readonly #mainFiles: Set<string>;
+  readonly #note: Note;
   #resolving: Promise<unknown> | undefined;
 
-  constructor(project: ComposeProject) {
+  constructor(project: ComposeProject, note: Note) {
     this.#project = project;
-    this.#directories = new Set([project.directory]);
-    this.#mainFiles = new Set(project.mainFileNames);
+    this.#note = note;
+  }
+
+  get #identity(): Identity {
+    const { directory, mainFileNames } = this.#project;
+    const declared = { directories: [directory], mainFiles: [...mainFileNames], names: [] };
+    return identitySchema.safeParse(this.#note.read()).data ?? declared;
+  }
+
+  add(key: keyof Identity, value: string): void {
+    const identity = this.#identity;
+    if (!identity[key].includes(value)) this.#note.write({ ...identity, [key]: [...identity[key], value] });
   }
 
   /** All containers of Compose on this node, divided into the project's own and the others. */
@@ -42,21 +61,23 @@ export class ComposeMembers {
       this.#resolving = undefined;
     });
     await Promise.race([this.#resolving, aborted(AbortSignal.timeout(RESOLVE_MS))]);
+    const { directories, mainFiles, names } = this.#identity;
     const isOwn = ({ Labels }: Listed) =>
-      this.#directories.has(Labels?.[DIRECTORY] ?? '') &&
-      filesOf(Labels).some((file) => this.#mainFiles.has(basename(file)));
+      directories.includes(Labels?.[DIRECTORY] ?? '') &&
+      (names.includes(Labels?.[PROJECT] ?? '') || filesOf(Labels).some((file) => mainFiles.includes(basename(file))));
     return { own: all.filter(isOwn), others: all.filter((one) => !isOwn(one)) };
   }
 
   async #resolve(all: readonly Listed[]): Promise<void> {
     const resolved = (path: string) => realpath(path).catch(() => path);
     const [main] = await this.#project.files().catch(() => []);
-    if (main !== undefined) this.#mainFiles.add(basename(main));
+    if (main !== undefined) this.add('mainFiles', basename(main));
     const directory = main === undefined ? this.#project.directory : dirname(main);
-    this.#directories.add(directory).add(await resolved(directory));
-    const labels = [...new Set(all.flatMap(({ Labels }) => Labels?.[DIRECTORY] ?? []))];
-    await Promise.all(
-      labels.map(async (label) => this.#directories.has(await resolved(label)) && this.#directories.add(label)),
-    );
+    for (const path of [directory, await resolved(directory)]) this.add('directories', path);
+    const addIfLinked = async (label: string) => {
+      const real = await resolved(label);
+      if (this.#identity.directories.includes(real)) this.add('directories', label);
+    };
+    await Promise.all([...new Set(all.flatMap(({ Labels }) => Labels?.[DIRECTORY] ?? []))].map(addIfLinked));
   }
 }

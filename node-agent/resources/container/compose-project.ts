@@ -18,6 +18,17 @@ const READ_MS = 60_000;
 
 const OVERRIDE_FILE = /^(?:docker-)?compose\.override\.ya?ml$/;
 
+/** Compose has refused the project, or could not be run. */
+export class UnreadableError extends Error {
+  /** The files whose absence may be the cause. */
+  readonly missing: readonly string[];
+
+  constructor(message: string, missing: readonly string[] = []) {
+    super(message);
+    this.missing = missing;
+  }
+}
+
 interface Program {
   readonly argv: readonly string[];
   /** Compose 1. */
@@ -81,7 +92,7 @@ export class ComposeProject {
     const { isLegacy } = await this.#programOf(signal);
     if (!isLegacy || root === undefined) return await this.up(['--no-start', ...options], signal);
     // in Compose 1, `up --no-start` waits forever for conditions, and `create` makes no networks or volumes
-    await this.up(['--no-start', ...options, '--', root], signal);
+    await this.up(['--no-start', '--no-recreate', '--', root], signal);
     await this.run(['create', '--no-build', ...options], signal);
   }
 
@@ -95,20 +106,21 @@ export class ComposeProject {
       if (error instanceof UnansweredError) throw error;
     });
     if (plugin !== undefined) return { argv: ['docker', 'compose'], isLegacy: false };
-    if (!isExecutable('docker-compose')) throw new Error('Docker Compose is not installed on this node');
+    if (!isExecutable('docker-compose')) throw new UnreadableError('Docker Compose is not installed on this node');
     const version = await this.#command('docker-compose', ['version', '--short'], signal);
     return { argv: ['docker-compose'], isLegacy: version.startsWith('1.') };
   }
 
-  /** @throws if the project cannot be read. */
-  async model(): Promise<ComposeModel> {
+  /** @throws {UnreadableError} */
+  async model({ fresh = false } = {}): Promise<ComposeModel> {
     // without a file, Compose would search the directories above, which the policy has not allowed
     const [main = join(this.directory, 'compose.yaml')] = await this.files();
-    if (await isMissing(main)) throw new Error(`${main} does not exist on this node`);
+    if (await isMissing(main)) throw new UnreadableError(`${main} does not exist on this node`, [main]);
     const names = (await this.#names()).filter((name) => /\.(?:ya?ml|env)$/.test(name));
     const stats = await Promise.all(names.map((name) => stat(join(this.directory, name)).catch(() => undefined)));
     const files = JSON.stringify([names, stats.map((one) => one?.ctimeMs)]);
-    if (this.#cached?.files === files && performance.now() < this.#cached.untilMs) return await this.#cached.model;
+    if (!fresh && this.#cached?.files === files && performance.now() < this.#cached.untilMs)
+      return await this.#cached.model;
     const cached = { files, untilMs: performance.now() + MODEL_MS, model: this.#read(main) };
     this.#cached = cached;
     return await cached.model.catch((error: unknown) => {
@@ -119,11 +131,13 @@ export class ComposeProject {
 
   async #read(main: string): Promise<ComposeModel> {
     const signal = AbortSignal.timeout(READ_MS);
-    // Compose may have been upgraded
-    this.#program = undefined;
     const { isLegacy } = await this.#programOf(signal);
     const text = await this.run(['config'], signal).catch((error: unknown) => {
-      throw error instanceof UnansweredError ? error : new Error(`Compose cannot read ${main}: ${textOf(error)}`);
+      if (error instanceof UnansweredError) throw error;
+      // Compose may have been replaced by another version
+      this.#program = undefined;
+      const named = (textOf(error).match(/(?<![.\w])\/[^\s:;'"]+/g) ?? []).filter((path) => path !== main);
+      throw new UnreadableError(`Compose cannot read ${main}: ${textOf(error)}`, named);
     });
     if (!isLegacy) return modelOf(text);
     const variables = await this.#variables();

@@ -2,13 +2,14 @@
 import { basename, resolve } from 'node:path';
 import * as z from 'zod';
 import type { BareOf } from '../../../schemas/resources/index.ts';
-import { aborted, textOf } from '../../system/index.ts';
+import { aborted } from '../../system/index.ts';
+import type { Note } from '../workload/machine.ts';
 import { firstMissing, isMissing } from '../workload/providers.ts';
 import type { RuntimeContext } from '../workload/type.ts';
-import { type Instance, isActive, UnansweredError, type Workload } from '../workload/workload.ts';
+import { type Instance, isActive, type Workload } from '../workload/workload.ts';
 import { ComposeMembers, DIRECTORY, filesOf, ONE_OFF, PROJECT, SERVICE } from './compose-members.ts';
 import type { ComposeModel } from './compose-model.ts';
-import { ComposeProject } from './compose-project.ts';
+import { ComposeProject, UnreadableError } from './compose-project.ts';
 import { docker, exists } from './docker.ts';
 import { CONTAINER_SCOPES, type Container } from './engine.ts';
 
@@ -27,12 +28,16 @@ export class ComposeWorkload implements Workload<Member> {
   readonly #context: RuntimeContext;
   readonly #project: ComposeProject;
   readonly #members: ComposeMembers;
+  readonly #savedRoles: Note;
+  /** Between the two phases of a start, when nothing runs yet. */
+  #isCreated = false;
 
   constructor({ path }: BareOf<'compose'>, context: RuntimeContext) {
     this.#path = path;
     this.#context = context;
     this.#project = new ComposeProject(path, context.command);
-    this.#members = new ComposeMembers(this.#project);
+    this.#members = new ComposeMembers(this.#project, context.noteOf(`identity ${path}`));
+    this.#savedRoles = context.noteOf('roles');
   }
 
   async inspect(signal: AbortSignal): Promise<readonly Member[]> {
@@ -47,6 +52,8 @@ export class ComposeWorkload implements Workload<Member> {
       if (model !== undefined) this.#saveRoles(model);
     }
     const roles = this.#roles;
+    // the next start or adoption has its own
+    if (!containers.some(isActive) && !this.#isCreated) this.#savedRoles.write(null);
     const absent = withoutContainer(containers, roles).filter((service) => roles?.[service] === false);
     const placeholder = { id: '', life: '', state: 'stopped', detail: 'has no container', autostart: false } as const;
     return [
@@ -56,41 +63,45 @@ export class ComposeWorkload implements Workload<Member> {
   }
 
   get #roles(): Roles | undefined {
-    return rolesSchema.safeParse(this.#context.note.read()).data;
+    return rolesSchema.safeParse(this.#savedRoles.read()).data;
   }
 
-  #saveRoles({ services }: ComposeModel): void {
-    this.#context.note.write(Object.fromEntries([...services].map(([service, { isJob }]) => [service, isJob])));
+  #saveRoles({ name, services }: ComposeModel): void {
+    this.#members.add('names', name);
+    this.#savedRoles.write(Object.fromEntries([...services].map(([service, { isJob }]) => [service, isJob])));
   }
 
-  async missing(members: readonly Member[], signal: AbortSignal): Promise<string | undefined> {
+  async missing(_: readonly Member[], signal: AbortSignal): Promise<string | undefined> {
     const { isProvided } = this.#context;
     if (!docker.isInstalled()) return 'Docker is not installed on this node';
     const problem = await docker.problem(signal);
     if (problem !== undefined) return problem;
     const model = await this.#project.model().catch((error: unknown) => {
-      if (error instanceof UnansweredError) throw error;
-      return textOf(error);
+      if (error instanceof UnreadableError) return error;
+      throw error;
     });
-    // the error names the file that is missing, such as an `env_file`; if it stays missing, `create` fails
-    if (typeof model === 'string') return model.match(/\/[^\s:;'"]+/g)?.some(isProvided) === true ? undefined : model;
-    return (await this.#conflict(model, members, signal)) ?? (await this.#missingPart(model, signal));
+    // if the file stays missing, `create` fails
+    if (model instanceof UnreadableError) return model.missing.some(isProvided) ? undefined : model.message;
+    this.#members.add('names', model.name);
+    return (await this.#conflict(model, signal)) ?? (await this.#missingPart(model, signal));
   }
 
   /** Finds containers that a start would replace with different ones, and so cut off from their data. */
-  async #conflict({ name }: ComposeModel, own: readonly Member[], signal: AbortSignal): Promise<string | undefined> {
+  async #conflict({ name }: ComposeModel, signal: AbortSignal): Promise<string | undefined> {
     const inEnv = `in ${this.#project.directory}/.env`;
     const used = (await this.#project.files()).map((file) => basename(file));
-    for (const one of own.filter(({ inspected }) => inspected !== undefined)) {
-      const project = labelOf(one, PROJECT);
+    const { own, others } = await this.#members.list(signal);
+    for (const { Names, Labels } of own.filter((one) => one.Labels?.[ONE_OFF] !== 'True')) {
+      const container = `container ${Names[0]?.slice(1)}`;
+      const project = Labels?.[PROJECT];
       if (project !== name)
-        return `${one.name} belongs to the Compose project ${project}, and a start would use the volumes of project ${name}; set COMPOSE_PROJECT_NAME=${project} ${inEnv}, or remove the container`;
-      const files = filesOf(one.inspected?.Config.Labels);
+        return `${container} belongs to the Compose project ${project}, and a start would use the volumes of project ${name}; set COMPOSE_PROJECT_NAME=${project} ${inEnv}, or remove the container`;
+      const files = filesOf(Labels);
       for (const file of files.filter((path) => !used.includes(basename(path))))
-        if (!(await isMissing(resolve(labelOf(one, DIRECTORY), file))))
-          return `${one.name} was created with ${file}, which a start would not use; name the directory in the document and set COMPOSE_FILE=${files.join(':')} ${inEnv}, or remove the container`;
+        if (!(await isMissing(resolve(Labels?.[DIRECTORY] ?? '', file))))
+          return `${container} was created with ${file}, which a start would not use; name the directory in the document and set COMPOSE_FILE=${files.join(':')} ${inEnv}, or remove the container`;
     }
-    const other = (await this.#members.list(signal)).others.find(({ Labels }) => Labels?.[PROJECT] === name);
+    const other = others.find(({ Labels }) => Labels?.[PROJECT] === name);
     if (other === undefined) return undefined;
     return `container ${other.Names[0]?.slice(1)} belongs to another Compose project named ${name}, from ${filesOf(other.Labels).join(', ')}; remove it, or set another COMPOSE_PROJECT_NAME ${inEnv}`;
   }
@@ -112,7 +123,8 @@ export class ComposeWorkload implements Workload<Member> {
 
   /** Applies changed files and images, unless a part of the project runs already. */
   async create(members: readonly Member[], signal: AbortSignal): Promise<void> {
-    const model = await this.#project.model();
+    const model = await this.#project.model({ fresh: true });
+    this.#isCreated = true;
     this.#saveRoles(model);
     await this.#project.create(model, members.some(isActive) ? ['--no-recreate'] : [], signal);
   }
@@ -123,7 +135,10 @@ export class ComposeWorkload implements Workload<Member> {
     const required = members.filter(({ optional }) => optional !== true);
     const [absent] = withoutContainer(required, Object.fromEntries(services));
     if (absent !== undefined) throw new Error(`Compose has created no container for service ${absent}`);
-    await this.#project.up(['--detach', '--no-recreate'], signal).catch(async (error: unknown) => {
+    const up = this.#project.up(['--detach', '--no-recreate'], signal).finally(() => {
+      this.#isCreated = false;
+    });
+    await up.catch(async (error: unknown) => {
       // Compose also gives up while Docker still has its requests. An inspection waits for a start that is under way.
       await Promise.all(required.flatMap(({ id }) => (id === '' ? [] : docker.inspect(id, signal))));
       throw error;
@@ -153,7 +168,7 @@ function withRole(container: Container, roles: Roles | undefined): Member {
   const isJob = roles?.[labelOf(container, SERVICE)];
   if (isJob === undefined && (roles !== undefined || !isActive(container))) return { ...container, optional: true };
   const { Status, ExitCode } = container.inspected.State;
-  if (Status !== 'exited' || ExitCode !== 0) return container;
+  if (Status !== 'exited' || ExitCode !== 0) return isJob === true ? { ...container, isJob } : container;
   if (isJob === true) return { ...container, state: 'completed' };
   return { ...container, detail: `${container.detail}; if it is a job, give it restart: "no"` };
 }

@@ -64,7 +64,7 @@ const RECORDS = '/run/holdfast/workloads';
 export interface Note {
   /** Undefined if there is none. */
   read(): unknown;
-  write(value: object): void;
+  write(value: object | null): void;
 }
 
 export function noteOf(key: string): Note {

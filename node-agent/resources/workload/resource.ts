@@ -117,7 +117,8 @@ export class WorkloadResource implements Resource {
   get #exited(): Observed | undefined {
     const { populated } = this.#tracker;
     return this.#instances.find(
-      ({ runs, optional, cgroup }) => runs && optional !== true && cgroup !== undefined && !populated.includes(cgroup),
+      ({ runs, optional, isJob, cgroup }) =>
+        runs && optional !== true && isJob !== true && cgroup !== undefined && !populated.includes(cgroup),
     );
   }
 

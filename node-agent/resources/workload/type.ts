@@ -14,7 +14,7 @@ export interface RuntimeContext {
   readonly command: Command;
   readonly isProvided: IsProvided;
   /** For the next agent. */
-  readonly note: Note;
+  noteOf(subject: string): Note;
 }
 
 export function workloadType<Declaration extends WorkloadDeclaration>(
@@ -27,11 +27,13 @@ export function workloadType<Declaration extends WorkloadDeclaration>(
     options: Pick<WorkloadOptions, 'log' | 'isPreflight'>,
   ) => {
     const key = exclusiveKeyNames(declared).join();
-    const own = noteOf(`runtime of ${key}`);
-    const note = options.isPreflight ? { ...own, write: () => undefined } : own;
+    const own = (subject: string) => {
+      const note = noteOf(`${subject} of ${key}`);
+      return options.isPreflight ? inMemory(note.read()) : note;
+    };
     return new WorkloadResource(declared, {
       ...options,
-      workload: workloadOf(declared, { command, note, isProvided: (path) => mayProvidePath(providers(), path) }),
+      workload: workloadOf(declared, { command, noteOf: own, isProvided: (path) => mayProvidePath(providers(), path) }),
       machine: workloadMachine(key),
       isRuntimeProvided: () => mayProvideRuntime(providers(), declared),
     });
@@ -62,6 +64,16 @@ export function workloadType<Declaration extends WorkloadDeclaration>(
       };
       const type = resources[0]?.resource.type ?? 'container';
       return { [type]: async () => (await Promise.all(resources.map(check))).flat() };
+    },
+  };
+}
+
+function inMemory(initial: unknown): Note {
+  let value = initial;
+  return {
+    read: () => value,
+    write(next) {
+      value = next;
     },
   };
 }

@@ -37,7 +37,7 @@ export function health(instances: readonly Observed[], expected: ReadonlySet<str
   return { state: 'running', life: lifeOf(instances), ...(paused && { warning: `${paused.name} is paused` }) };
 }
 
-const isDown = (one: Observed) => one.state !== 'completed' && !(one.runs && isActive(one));
+const isDown = (one: Observed) => one.state !== 'completed' && !(isActive(one) && (one.runs || one.isJob === true));
 
 /** A required instance that is neither running nor completed. */
 export function firstDown(instances: readonly Observed[]): Observed | undefined {

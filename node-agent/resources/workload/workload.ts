@@ -28,6 +28,8 @@ export interface Instance {
   readonly unguardable?: string;
   /** The workload is healthy without it. It is fenced and stopped like the others. */
   readonly optional?: true;
+  /** It may exit. Only the runtime can say whether it has completed or failed. */
+  readonly isJob?: true;
 }
 
 /** True if the runtime believes that the instance has processes. */

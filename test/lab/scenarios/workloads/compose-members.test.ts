@@ -61,6 +61,18 @@ for (const debian of DEBIANS)
     };
     await stage.step(t, 'a copy that is started through a link is stopped', startsThroughLink, [blog]);
 
+    const startsWithOtherFile = async () => {
+      const { standby } = stage;
+      await standby.mustExec(['cp', '/srv/blog/compose.yaml', '/srv/blog/prod.yaml']);
+      await compose(standby, 'down');
+      const before = (await historyOf(standby, 'blog-db')).length;
+      await compose(standby, '-f prod.yaml up -d db');
+      await stage.until('db to start', async () => (await historyOf(standby, 'blog-db')).length > before);
+      await stage.goneFrom(standby);
+      await compose(standby, 'down');
+    };
+    await stage.step(t, 'a copy that is started from another file is stopped', startsWithOtherFile, [blog]);
+
     await stage.step(t, 'a standby refuses containers that were created with another file', async () => {
       await writeServices(stage.standby, 'extra.yaml', { db: { environment: { EXTRA: '1' } } });
       await compose(stage.standby, '-f compose.yaml -f extra.yaml up --no-start');

@@ -31,7 +31,11 @@ const projectOnDisk = {
   rule: `compose=${directoryOf('blog')}`,
 };
 
+/** A project whose standby has the Compose file, but cannot read it without the disk. */
+const news = composeProject('news', 8084, { web: { env_file: `${directoryOf('news')}/news.env` } });
+
 const workloads = [
+  news,
   container('docker', 'shop', 8081, ['--mount', `type=bind,source=${directoryOf('shop')},target=/data`]),
   container('podman', 'wiki', 8082, ['-v', `${directoryOf('wiki')}:/data`]),
   projectOnDisk,
@@ -59,6 +63,7 @@ for (const debian of DEBIANS)
         await disk.fill(stage.owner, '/mnt', async () => {
           await stage.owner.mustExec(['mkdir', '/mnt/data']);
           await stage.owner.mustExec(['cp', '/srv/blog/compose.yaml', '/mnt']);
+          await stage.owner.writeFile('/mnt/news.env', 'EDITION=1\n');
           await writeGuestDisk(stage.owner, '/mnt/guest.img');
         });
       }
@@ -80,6 +85,10 @@ for (const debian of DEBIANS)
       await stage.step(t, 'a move releases the disks', async () => {
         await stage.move(stage.standby);
         assertOnlyOnOwner();
+        deepEqual(
+          (await stage.cluster.events()).filter(({ kind }) => kind === 'resource.failed'),
+          [],
+        );
       });
 
       await stage.step(t, 'the guard releases the disks while the daemons hang', async () => {
