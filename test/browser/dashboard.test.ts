@@ -124,6 +124,8 @@ describe('the dashboard', { skip: browserUnavailable() ?? false }, () => {
     const top = () => page.evaluate(() => scrollY);
     await page.getByRole('link', { name: 'Now' }).click();
     await heading('Everything is served');
+    // the page scrolls to its top in a timer, which has to run first
+    await page.evaluate(() => new Promise((resolve) => setTimeout(resolve)));
     await page.evaluate(() => scrollTo(0, 200));
     const left = await top();
     await page.getByRole('link', { name: 'What if' }).click();
