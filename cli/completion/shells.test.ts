@@ -80,7 +80,7 @@ COMP_WORDS=(holdfast ${list}); COMP_CWORD=${words.length}; _holdfast; echo "\${C
     [['move', 'db', '--to', '=', 'b'], 'bob'],
     [['move', 'db', '--to', '='], 'alice bob carol'],
     [['--url', 'http', ':', '//127.0.0.1', ':', '1', 'why', ''], ''],
-    [['join', 'x', '--allow', 'v'], 'vip='],
+    [['join', 'x', '--allow', 'vi'], 'vip='],
     [['apply', '/etc/hostn'], '/etc/hostname'],
     [['serve', '--data', '/us'], '/usr'],
     [['--token-file', '=', '/etc/hostn'], '/etc/hostname'],
@@ -141,7 +141,7 @@ zpty -r -m shell shown '*»*'; print -r -- "$shown"; zpty -d shell`;
     ['holdfast node tok\\tcr\\t--no\\tb\\t', /«holdfast node token create --node bob »/],
     ['holdfast why \\t', /db +-- running on alice\s+web +-- stopped[\s\S]*«holdfast why »/],
     ['holdfast move db --to=b\\t', /«holdfast move db --to=bob »/],
-    ['holdfast join x --allow v\\t', /«holdfast join x --allow vip=»/],
+    ['holdfast join x --allow vi\\t', /«holdfast join x --allow vip=»/],
     ['holdfast apply /etc/hostn\\t', /«holdfast apply \/etc\/hostname »/],
     ['holdfast --token-file=/etc/hostn\\t', /«holdfast --token-file=\/etc\/hostname »/],
   ] as const)
