@@ -344,6 +344,17 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     assert.match(await raw.ask('hello 1'), /^ok /);
   });
 
+  it('has room for the containers of a large Compose project in one group', async (t) => {
+    const { dir } = await guard(t);
+    const client = await GuardClient.connect(dir);
+    t.after(() => client.close());
+    await client.hello();
+    await client.arm(lease('app', 1, 100_000), VOTERS);
+    for (let n = 0; n < 168; n++) await client.hold('app', { kind: 'cgroup', path: `${cgroup}/container-${n}` });
+    await assert.rejects(client.hold('app', V4), { code: 'full' });
+    await client.disarm('app', 1);
+  });
+
   it('delivers its state when every table is full', async (t) => {
     const { dir } = await guard(t);
     const client = await GuardClient.connect(dir);
@@ -354,14 +365,14 @@ describe('the guard', { skip: missing(TOOLS), timeout: 120_000 }, () => {
     await Promise.all(
       names.map(async (name) => {
         await client.arm(lease(name, 1, 100_000), VOTERS);
-        for (let n = 0; n < 168; n++) await client.hold(name, { kind: 'cgroup', path: `${path}-${name}-${n}` });
+        for (let n = 0; n < 40; n++) await client.hold(name, { kind: 'cgroup', path: `${path}-${name}-${n}` });
       }),
     );
     await assert.rejects(client.arm(lease('one-more', 1, 100_000), VOTERS), { code: 'full' });
     await assert.rejects(client.hold('group-0', V4), { code: 'full' });
     const { groups } = await client.state();
     assert.equal(groups.size, 200);
-    assert([...groups.values()].every(({ holdings }) => holdings.length === 168));
+    assert([...groups.values()].every(({ holdings }) => holdings.length === 40));
     for (const name of names) await client.disarm(name, 1);
   });
 

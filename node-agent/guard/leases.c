@@ -236,6 +236,14 @@ static void take_from_others(const struct group *g, const struct holding *h)
   }
 }
 
+static int all_holdings(void)
+{
+  int count = 0;
+  for (const struct group *g = groups; g < groups + MAX_GROUPS; g++)
+    count += g->state == GROUP_FREE ? 0 : g->holding_count;
+  return count;
+}
+
 const char *do_hold(struct client *c, char **f)
 {
   struct holding h;
@@ -258,6 +266,8 @@ const char *do_hold(struct client *c, char **f)
     return reply("error %s %s", h.kind == HOLDING_MOUNT ? "mount" : "cgroup", problem);
   if (g->holding_count == MAX_HOLDINGS)
     return reply("error full %d holds per group are the limit", MAX_HOLDINGS);
+  if (all_holdings() == MAX_ALL_HOLDINGS)
+    return reply("error full %d holds of all groups are the limit", MAX_ALL_HOLDINGS);
   g->holdings[g->holding_count++] = h;
   return "ok";
 }

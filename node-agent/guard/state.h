@@ -7,7 +7,8 @@
 
 enum {
   MAX_GROUPS = 200,
-  MAX_HOLDINGS = 168, /* per group: 32 resources, the group's own cgroup, and 128 containers of Compose projects */
+  MAX_HOLDINGS = 168,      /* per group: 32 resources, the group's own cgroup, and 128 containers of Compose projects */
+  MAX_ALL_HOLDINGS = 8000, /* of all groups: bounds the time of a `hold` and the size of the state */
   MAX_NOTES = 64,
   VOTERS_BYTES = 1100, /* a version of 16 digits and 16 names of 63 bytes; opaque to the guard */
   VALUE_BYTES = 440,
