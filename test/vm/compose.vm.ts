@@ -34,7 +34,11 @@ async function importImage(node: Machine, name: string): Promise<void> {
 
 recipeScenario(
   'the Compose recipe of docs/recipes.md: no acknowledged write is lost in a move, a fencing and a power cut',
-  { section: 'Compose on DRBD', asInstalled: 'systemctl enable --now containerd docker.socket docker', lease: LEASE },
+  {
+    section: 'Compose on DRBD',
+    asInstalled: 'systemctl enable --now apparmor containerd docker.socket docker',
+    lease: LEASE,
+  },
   async (walk) => {
     const { coordinator, rack } = walk;
     await walk.follow(async ([, name = '']) => {

@@ -59,7 +59,8 @@ recipeScenario(
   'the virtual machine recipe of docs/recipes.md: one guest counts on through a move, a fencing and a power cut',
   {
     section: 'Virtual machine on DRBD',
-    asInstalled: 'systemctl enable --now virtlogd.socket virtlockd.socket libvirtd libvirt-guests',
+    asInstalled:
+      'systemctl enable --now apparmor && systemctl enable --now virtlogd.socket virtlockd.socket libvirtd libvirt-guests',
     lease: LEASE,
   },
   async (walk) => {

@@ -18,7 +18,7 @@ const PACKAGES: readonly string[] = [
   ...['iproute2', 'iputils-ping', 'iputils-arping', 'openssh-server', 'procps', 'psmisc', 'curl', 'e2fsprogs'],
   ...['drbd-utils', 'lvm2', 'resource-agents', 'mariadb-server', 'nginx', 'libstdc++6', 'libgcc-s1', 'ca-certificates'],
   ...['nfs-kernel-server', 'docker.io', 'docker-compose', 'libvirt-daemon-system', 'libvirt-clients'],
-  'qemu-system-x86',
+  ...['qemu-system-x86', 'apparmor'],
 ];
 /** No program reads these; they are a third of the tree. */
 const EXCLUDED = ['/usr/share/man/*', '/usr/share/doc/*', '/usr/share/locale/*'];

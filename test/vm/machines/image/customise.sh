@@ -20,7 +20,7 @@ $units enable vm-network.service ssh.service
 # nothing begins by itself: what runs is what a test starts, or Holdfast
 for unit in mariadb nginx drbd logd nftables e2scrub_reap lvm2-monitor blk-availability; do $units disable "$unit.service" 2>/dev/null || true; done
 $units disable nfs-server.service nfs-blkmap.service nfs-client.target rpcbind.service rpcbind.socket \
-  docker.service docker.socket containerd.service logrotate.timer machines.target \
+  apparmor.service docker.service docker.socket containerd.service logrotate.timer machines.target \
   libvirtd.service libvirtd-admin.socket libvirt-guests.service \
   virtlockd.socket virtlockd-admin.socket virtlogd.socket virtlogd-admin.socket
 for timer in apt-daily apt-daily-upgrade dpkg-db-backup e2scrub_all fstrim; do
