@@ -24,14 +24,22 @@ type Labels = Readonly<Record<string, string>> | null | undefined;
 /** The files that a container was created from. Compose 1 gives relative paths. */
 export const filesOf = (labels: Labels): string[] => labels?.[FILES]?.split(',') ?? [];
 
-/** Every value that the labels have had since the boot: a running project outlives edits of its files and links. */
+/** Every value that the labels have had while the project had containers, which outlive edits of its files and links. */
 const identitySchema = z.object({
   /** Compose labels a container with the path as it was entered. */
   directories: z.array(z.string()),
   mainFiles: z.array(z.string()),
   names: z.array(z.string()),
+  /** Other projects may have the same directory and main file, so only the name identifies a container. */
+  sharesFile: z.boolean(),
 });
 type Identity = z.infer<typeof identitySchema>;
+
+function isOwn({ directories, mainFiles, names, sharesFile }: Identity, { Labels }: Listed): boolean {
+  if (!directories.includes(Labels?.[DIRECTORY] ?? '')) return false;
+  if (names.includes(Labels?.[PROJECT] ?? '')) return true;
+  return !sharesFile && filesOf(Labels).some((file) => mainFiles.includes(basename(file)));
+}
 
 export class ComposeMembers {
   readonly #project: ComposeProject;
@@ -45,11 +53,11 @@ export class ComposeMembers {
 
   get #identity(): Identity {
     const { directory, mainFileNames } = this.#project;
-    const declared = { directories: [directory], mainFiles: [...mainFileNames], names: [] };
+    const declared = { directories: [directory], mainFiles: [...mainFileNames], names: [], sharesFile: false };
     return identitySchema.safeParse(this.#note.read()).data ?? declared;
   }
 
-  add(key: keyof Identity, value: string): void {
+  add(key: 'directories' | 'mainFiles' | 'names', value: string): void {
     const identity = this.#identity;
     if (!identity[key].includes(value)) this.#note.write({ ...identity, [key]: [...identity[key], value] });
   }
@@ -61,22 +69,31 @@ export class ComposeMembers {
       this.#resolving = undefined;
     });
     await Promise.race([this.#resolving, aborted(AbortSignal.timeout(RESOLVE_MS))]);
-    const { directories, mainFiles, names } = this.#identity;
-    const isOwn = ({ Labels }: Listed) =>
-      directories.includes(Labels?.[DIRECTORY] ?? '') &&
-      (names.includes(Labels?.[PROJECT] ?? '') || filesOf(Labels).some((file) => mainFiles.includes(basename(file))));
-    return { own: all.filter(isOwn), others: all.filter((one) => !isOwn(one)) };
+    const identity = this.#identity;
+    return { own: all.filter((one) => isOwn(identity, one)), others: all.filter((one) => !isOwn(identity, one)) };
   }
 
   async #resolve(all: readonly Listed[]): Promise<void> {
     const resolved = (path: string) => realpath(path).catch(() => path);
     const [main] = await this.#project.files().catch(() => []);
-    if (main !== undefined) this.add('mainFiles', basename(main));
+    const name = await this.#project.distinctName().catch(() => undefined);
     const directory = main === undefined ? this.#project.directory : dirname(main);
-    for (const path of [directory, await resolved(directory)]) this.add('directories', path);
+    const real = await resolved(directory);
+    const before = this.#identity;
+    // without containers, an earlier target of a link is no longer the project's
+    const hasContainers = all.some((one) => isOwn(before, one));
+    this.#note.write({
+      ...before,
+      directories: [
+        ...new Set([this.#project.directory, directory, real, ...(hasContainers ? before.directories : [])]),
+      ],
+      sharesFile: name !== undefined || (hasContainers && before.sharesFile),
+    });
+    if (name !== undefined) this.add('names', name);
+    if (main !== undefined) this.add('mainFiles', basename(main));
     const addIfLinked = async (label: string) => {
-      const real = await resolved(label);
-      if (this.#identity.directories.includes(real)) this.add('directories', label);
+      const target = await resolved(label);
+      if (this.#identity.directories.includes(target)) this.add('directories', label);
     };
     await Promise.all([...new Set(all.flatMap(({ Labels }) => Labels?.[DIRECTORY] ?? []))].map(addIfLinked));
   }

@@ -35,6 +35,15 @@ interface Program {
   readonly isLegacy: boolean;
 }
 
+const normalized = (name: string) => name.toLowerCase().replaceAll(/[^-_a-z0-9]/g, '');
+
+/** The absolute paths in an error of Compose that do not exist. Skips URLs. */
+async function missingPathsIn(message: string): Promise<string[]> {
+  const paths = message.match(/(?<![.\w/])\/[^/\s:;'"][^\s:;'"]*/g) ?? [];
+  const missing = await Promise.all(paths.map(isMissing));
+  return paths.filter((_, index) => missing[index]);
+}
+
 export class ComposeProject {
   readonly directory: string;
   readonly #file: string | undefined;
@@ -55,6 +64,14 @@ export class ComposeProject {
 
   async #variables(): Promise<NodeJS.Dict<string>> {
     return parseEnv((await readIfThere(join(this.directory, '.env'))) ?? '');
+  }
+
+  /** The project's name, if other projects may use its main file: that is in another directory, and .env sets a name. */
+  async distinctName(): Promise<string | undefined> {
+    const [main] = await this.files();
+    if (main === undefined || dirname(main) === this.directory) return undefined;
+    const { COMPOSE_PROJECT_NAME } = await this.#variables();
+    return COMPOSE_PROJECT_NAME ? normalized(COMPOSE_PROJECT_NAME) : undefined;
   }
 
   async #names(): Promise<string[]> {
@@ -131,18 +148,17 @@ export class ComposeProject {
 
   async #read(main: string): Promise<ComposeModel> {
     const signal = AbortSignal.timeout(READ_MS);
-    const { isLegacy } = await this.#programOf(signal);
-    const text = await this.run(['config'], signal).catch((error: unknown) => {
+    // Compose may have been replaced by another version
+    this.#program = await this.#findProgram(signal);
+    const { isLegacy } = this.#program;
+    const text = await this.run(['config'], signal).catch(async (error: unknown) => {
       if (error instanceof UnansweredError) throw error;
-      // Compose may have been replaced by another version
-      this.#program = undefined;
-      const named = (textOf(error).match(/(?<![.\w])\/[^\s:;'"]+/g) ?? []).filter((path) => path !== main);
-      throw new UnreadableError(`Compose cannot read ${main}: ${textOf(error)}`, named);
+      throw new UnreadableError(`Compose cannot read ${main}: ${textOf(error)}`, await missingPathsIn(textOf(error)));
     });
     if (!isLegacy) return modelOf(text);
     const variables = await this.#variables();
     const name = variables.COMPOSE_PROJECT_NAME || basename(await realpath(dirname(main)));
     const profiles = variables.COMPOSE_PROFILES?.split(',') ?? [];
-    return modelOf(text, { name: name.toLowerCase().replaceAll(/[^-_a-z0-9]/g, ''), profiles });
+    return modelOf(text, { name: normalized(name), profiles });
   }
 }

@@ -2,11 +2,11 @@
 import { basename, resolve } from 'node:path';
 import * as z from 'zod';
 import type { BareOf } from '../../../schemas/resources/index.ts';
-import { aborted } from '../../system/index.ts';
+import { aborted, textOf } from '../../system/index.ts';
 import type { Note } from '../workload/machine.ts';
 import { firstMissing, isMissing } from '../workload/providers.ts';
 import type { RuntimeContext } from '../workload/type.ts';
-import { type Instance, isActive, type Workload } from '../workload/workload.ts';
+import { type Instance, isActive, UnansweredError, type Workload } from '../workload/workload.ts';
 import { ComposeMembers, DIRECTORY, filesOf, ONE_OFF, PROJECT, SERVICE } from './compose-members.ts';
 import type { ComposeModel } from './compose-model.ts';
 import { ComposeProject, UnreadableError } from './compose-project.ts';
@@ -29,7 +29,7 @@ export class ComposeWorkload implements Workload<Member> {
   readonly #project: ComposeProject;
   readonly #members: ComposeMembers;
   readonly #savedRoles: Note;
-  /** Between the two phases of a start, when nothing runs yet. */
+  /** From the first phase of a start until its end. The roles must last, although nothing runs yet. */
   #isCreated = false;
 
   constructor({ path }: BareOf<'compose'>, context: RuntimeContext) {
@@ -52,7 +52,7 @@ export class ComposeWorkload implements Workload<Member> {
       if (model !== undefined) this.#saveRoles(model);
     }
     const roles = this.#roles;
-    // the next start or adoption has its own
+    // the next start or adoption saves new roles
     if (!containers.some(isActive) && !this.#isCreated) this.#savedRoles.write(null);
     const absent = withoutContainer(containers, roles).filter((service) => roles?.[service] === false);
     const placeholder = { id: '', life: '', state: 'stopped', detail: 'has no container', autostart: false } as const;
@@ -71,17 +71,17 @@ export class ComposeWorkload implements Workload<Member> {
     this.#savedRoles.write(Object.fromEntries([...services].map(([service, { isJob }]) => [service, isJob])));
   }
 
-  async missing(_: readonly Member[], signal: AbortSignal): Promise<string | undefined> {
+  async missing(_: readonly Member[], signal: AbortSignal, isStart: boolean): Promise<string | undefined> {
     const { isProvided } = this.#context;
     if (!docker.isInstalled()) return 'Docker is not installed on this node';
     const problem = await docker.problem(signal);
     if (problem !== undefined) return problem;
-    const model = await this.#project.model().catch((error: unknown) => {
+    const model = await this.#project.model({ fresh: isStart }).catch((error: unknown) => {
+      if (error instanceof UnansweredError) throw error;
       if (error instanceof UnreadableError) return error;
-      throw error;
+      return new UnreadableError(`Compose cannot read ${this.#path}: ${textOf(error)}`);
     });
-    // if the file stays missing, `create` fails
-    if (model instanceof UnreadableError) return model.missing.some(isProvided) ? undefined : model.message;
+    if (model instanceof UnreadableError) return !isStart && model.missing.some(isProvided) ? undefined : model.message;
     this.#members.add('names', model.name);
     return (await this.#conflict(model, signal)) ?? (await this.#missingPart(model, signal));
   }
@@ -123,7 +123,7 @@ export class ComposeWorkload implements Workload<Member> {
 
   /** Applies changed files and images, unless a part of the project runs already. */
   async create(members: readonly Member[], signal: AbortSignal): Promise<void> {
-    const model = await this.#project.model({ fresh: true });
+    const model = await this.#project.model();
     this.#isCreated = true;
     this.#saveRoles(model);
     await this.#project.create(model, members.some(isActive) ? ['--no-recreate'] : [], signal);
@@ -135,14 +135,15 @@ export class ComposeWorkload implements Workload<Member> {
     const required = members.filter(({ optional }) => optional !== true);
     const [absent] = withoutContainer(required, Object.fromEntries(services));
     if (absent !== undefined) throw new Error(`Compose has created no container for service ${absent}`);
-    const up = this.#project.up(['--detach', '--no-recreate'], signal).finally(() => {
-      this.#isCreated = false;
-    });
-    await up.catch(async (error: unknown) => {
+    await this.#project.up(['--detach', '--no-recreate'], signal).catch(async (error: unknown) => {
       // Compose also gives up while Docker still has its requests. An inspection waits for a start that is under way.
       await Promise.all(required.flatMap(({ id }) => (id === '' ? [] : docker.inspect(id, signal))));
       throw error;
     });
+  }
+
+  afterStart(): void {
+    this.#isCreated = false;
   }
 
   /** Each container gets its own `stop_grace_period`: with the whole timeout, the first could use up the time of the last. */

@@ -346,6 +346,16 @@ it('a container starts although its daemon has missed the last exit', async () =
   deepEqual([await host.start(), host.executing], [{ ok: true }, 1]);
 });
 
+it('a project fails if its daemon never reports the exit of a job', async () => {
+  const host = await running('compose');
+  const job = host.runtime.definitions.find(({ isJob }) => isJob === true);
+  ok(job);
+  job.state = 'running';
+  equal((await host.monitor()).state, 'running');
+  await host.clock.pass(host.resource.times.monitorMs);
+  equal((await host.monitor()).state, 'failed');
+});
+
 it('a guest that ignores the shutdown is killed, with a warning', async () => {
   const host = await running('vm');
   host.runtime.troubles.ignoresStop = true;

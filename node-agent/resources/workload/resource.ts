@@ -18,7 +18,7 @@ import type {
 import { fail, failedProbe, failure, probeError, timesWith } from '../resource.ts';
 import type { WorkloadMachine } from './machine.ts';
 import { Tracker } from './tracker.ts';
-import { firstDown, health, type Observed, presence } from './verdict.ts';
+import { firstDown, health, type Observed, presence, unreportedJob } from './verdict.ts';
 import { type Instance, isActive, type Workload } from './workload.ts';
 
 export type WorkloadDeclaration = DeclarationOf<'container' | 'compose' | 'vm'>;
@@ -57,6 +57,8 @@ export class WorkloadResource implements Resource {
   #instances: readonly Observed[] = [];
   /** The names of the required instances that have run since the start. */
   #expected = new Set<string>();
+  /** Since when a job has had no process, while its runtime reports it as running. */
+  #jobExitedMs: number | undefined;
   /** The cgroups that were last handed to the guard. */
   #held: readonly string[] = [];
   /** Called when the running instances may have changed. */
@@ -163,7 +165,13 @@ export class WorkloadResource implements Resource {
     for (const { name, state, runs, optional } of instances)
       if (state === 'completed') this.#expected.delete(name);
       else if (runs && optional !== true) this.#expected.add(name);
-    return health(instances, this.#expected);
+    const found = health(instances, this.#expected);
+    const job = found.state === 'running' ? unreportedJob(instances) : undefined;
+    const nowMs = this.#machine.clock.now();
+    const exitedMs = this.#jobExitedMs ?? nowMs;
+    this.#jobExitedMs = job === undefined ? undefined : exitedMs;
+    if (job === undefined || nowMs - exitedMs < this.#timeouts.monitorMs) return found;
+    return { ...failedProbe(`${job.name} has exited, and its runtime reports no exit code`), ended: true };
   }
 
   /** A workload keeps running while its runtime hangs or restarts. */
@@ -185,7 +193,7 @@ export class WorkloadResource implements Resource {
     const instances = await inspected.catch(textOf);
     if (typeof instances === 'string')
       return this.#isRuntimeProvided?.() === true ? undefined : { reason: instances, passes: true };
-    const reason = await this.#refusal(instances, this.#machine.clock.limit(this.#timeouts.monitorMs));
+    const reason = await this.#refusal(instances, this.#machine.clock.limit(this.#timeouts.monitorMs), false);
     return reason === undefined ? undefined : { reason };
   }
 
@@ -198,8 +206,8 @@ export class WorkloadResource implements Resource {
     return instances;
   }
 
-  async #refusal(instances: readonly Instance[], signal: AbortSignal): Promise<string | undefined> {
-    return (await this.#workload.missing(instances, signal)) ?? unguardableIn(instances);
+  async #refusal(instances: readonly Instance[], signal: AbortSignal, isStart: boolean): Promise<string | undefined> {
+    return (await this.#workload.missing(instances, signal, isStart)) ?? unguardableIn(instances);
   }
 
   async start(cancelled: AbortSignal, hold: HoldAgain = async () => fail('there is no guard')): Promise<Outcome> {
@@ -215,6 +223,7 @@ export class WorkloadResource implements Resource {
       return fail(`it has not started within ${formatDuration(startMs)}: ${this.progress || textOf(error)}`);
     } finally {
       this.progress = '';
+      this.#workload.afterStart?.();
     }
   }
 
@@ -223,7 +232,7 @@ export class WorkloadResource implements Resource {
     let instances = await this.#observe(signal);
     const isLaunched = instances.some(({ runs }) => runs) && !tracker.starting && firstDown(instances) === undefined;
     if (isLaunched) return await hold();
-    const refusal = await this.#refusal(instances, signal);
+    const refusal = await this.#refusal(instances, signal, true);
     if (refusal !== undefined) return fail(refusal, 'hard');
     // the runtime ignores the start of an instance whose exit it has missed
     const dead = instances.filter((one) => isActive(one) && !one.runs);

@@ -44,6 +44,11 @@ export function firstDown(instances: readonly Observed[]): Observed | undefined 
   return instances.find((one) => one.optional !== true && isDown(one));
 }
 
+/** A job without processes that its runtime still reports as running. */
+export function unreportedJob(instances: readonly Observed[]): Observed | undefined {
+  return instances.find((one) => one.isJob === true && isActive(one) && !one.runs);
+}
+
 function lifeOf(instances: readonly Observed[]): string {
   return instances.flatMap(({ life, optional }) => (optional === true ? [] : life)).join();
 }

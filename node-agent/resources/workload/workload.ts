@@ -43,13 +43,18 @@ export interface Workload<One extends Instance = Instance> {
   locate?(): readonly string[];
   /** The instances that exist on this node; none if the runtime is not installed. */
   inspect(signal: AbortSignal): Promise<readonly One[]>;
-  /** What a start lacks on this node, and the fix: a definition, an image, a file. */
-  missing(instances: readonly One[], signal: AbortSignal): Promise<string | undefined>;
+  /**
+   * What a start lacks on this node, and the fix: a definition, an image, a file.
+   * @param isStart `create` follows, so no cached result may be used.
+   */
+  missing(instances: readonly One[], signal: AbortSignal, isStart: boolean): Promise<string | undefined>;
   disableAutostart(instance: One, signal: AbortSignal): Promise<void>;
   /** The first phase of a start. Afterwards the cgroups are known, and no code of the workload has run. */
   create(instances: readonly One[], signal: AbortSignal): Promise<void>;
   /** The second phase, after the guard has been given the cgroups. */
   launch(instances: readonly One[], signal: AbortSignal): Promise<void>;
+  /** Called when a start has succeeded or failed, in any phase. */
+  afterStart?(): void;
   /**
    * Requests a stop of these active instances, and may return before it is complete.
    * @param graceMs the time until they are killed; 0 kills at once. Undefined: their own stop timeout.

@@ -134,7 +134,8 @@ export class ComposeWorkload extends ContainerWorkload {
     const instance = super.describe(definition);
     this.#hasModel ||= this.definitions.some(({ state }) => state !== 'stopped');
     if (!this.#hasModel) return { ...instance, optional: true };
-    return hasCompleted(definition) ? { ...instance, state: 'completed' } : instance;
+    if (hasCompleted(definition)) return { ...instance, state: 'completed' };
+    return definition.isJob === true ? { ...instance, isJob: true } : instance;
   }
 
   protected override sendCreate(instances: readonly Instance[], signal: AbortSignal): Promise<void> {

@@ -2,7 +2,8 @@
  * A file system below a workload is released after fencing, although the workload's daemon hangs.
  * Covers: node-agent/resources/workload node-agent/resources/container node-agent/resources/vm node-agent/guard/mount.c
  */
-import { deepEqual } from 'node:assert/strict';
+import { deepEqual, match } from 'node:assert/strict';
+import { stringify } from 'yaml';
 import { disksUnavailable, SharedDisk } from '../../index.ts';
 import { freezeAgent, startAgentAgain } from '../../product/packaged-node.ts';
 import {
@@ -11,7 +12,9 @@ import {
   container,
   domain,
   hangDaemons,
+  historyOf,
   resumeDaemons,
+  runCompose,
   type Workload,
   writeGuestDisk,
 } from '../../workloads/index.ts';
@@ -89,6 +92,20 @@ for (const debian of DEBIANS)
           (await stage.cluster.events()).filter(({ kind }) => kind === 'resource.failed'),
           [],
         );
+      });
+
+      await stage.step(t, 'a start that can read the files leaves another project of the same name alone', async () => {
+        const { owner, standby, cluster } = stage;
+        await standby.writeFile('/srv/other/compose.yaml', stringify({ services: { db: composeService('other') } }));
+        await runCompose(standby, 'other', ['-p', 'news', 'up', '-d']);
+        await stage.requestMove(standby, [news]);
+        const { detail } = await cluster.event('resource.failed', { node: standby.name }, 90_000);
+        match(detail, /another Compose project named news/);
+        await stage.runOn(owner);
+        deepEqual(await historyOf(standby, 'other'), ['start']);
+        await runCompose(standby, 'other', ['-p', 'news', 'down']);
+        await stage.command('cleanup', [news]);
+        await stage.healthy();
       });
 
       await stage.step(t, 'the guard releases the disks while the daemons hang', async () => {
