@@ -24,22 +24,23 @@ type Labels = Readonly<Record<string, string>> | null | undefined;
 /** The files that a container was created from. Compose 1 gives relative paths. */
 export const filesOf = (labels: Labels): string[] => labels?.[FILES]?.split(',') ?? [];
 
-/** Every value that the labels have had while the project had containers, which outlive edits of its files and links. */
+/** The values that the labels of the project's containers can have. Containers outlive edits of its files and links. */
 const identitySchema = z.object({
   /** Compose labels a container with the path as it was entered. */
   directories: z.array(z.string()),
   mainFiles: z.array(z.string()),
   names: z.array(z.string()),
-  /** Other projects may have the same directory and main file, so only the name identifies a container. */
-  sharesFile: z.boolean(),
 });
 type Identity = z.infer<typeof identitySchema>;
 
-function isOwn({ directories, mainFiles, names, sharesFile }: Identity, { Labels }: Listed): boolean {
-  if (!directories.includes(Labels?.[DIRECTORY] ?? '')) return false;
-  if (names.includes(Labels?.[PROJECT] ?? '')) return true;
-  return !sharesFile && filesOf(Labels).some((file) => mainFiles.includes(basename(file)));
+function isOwn({ directories, mainFiles, names }: Identity, { Labels }: Listed): boolean {
+  return (
+    directories.includes(Labels?.[DIRECTORY] ?? '') &&
+    (names.includes(Labels?.[PROJECT] ?? '') || filesOf(Labels).some((file) => mainFiles.includes(basename(file))))
+  );
 }
+
+const directoriesOf = (containers: readonly Listed[]) => containers.flatMap(({ Labels }) => Labels?.[DIRECTORY] ?? []);
 
 export class ComposeMembers {
   readonly #project: ComposeProject;
@@ -53,11 +54,11 @@ export class ComposeMembers {
 
   get #identity(): Identity {
     const { directory, mainFileNames } = this.#project;
-    const declared = { directories: [directory], mainFiles: [...mainFileNames], names: [], sharesFile: false };
+    const declared = { directories: [directory], mainFiles: [...mainFileNames], names: [] };
     return identitySchema.safeParse(this.#note.read()).data ?? declared;
   }
 
-  add(key: 'directories' | 'mainFiles' | 'names', value: string): void {
+  add(key: keyof Identity, value: string): void {
     const identity = this.#identity;
     if (!identity[key].includes(value)) this.#note.write({ ...identity, [key]: [...identity[key], value] });
   }
@@ -75,26 +76,19 @@ export class ComposeMembers {
 
   async #resolve(all: readonly Listed[]): Promise<void> {
     const resolved = (path: string) => realpath(path).catch(() => path);
-    const [main] = await this.#project.files().catch(() => []);
-    const name = await this.#project.distinctName().catch(() => undefined);
-    const directory = main === undefined ? this.#project.directory : dirname(main);
-    const real = await resolved(directory);
-    const before = this.#identity;
-    // without containers, an earlier target of a link is no longer the project's
-    const hasContainers = all.some((one) => isOwn(before, one));
-    this.#note.write({
-      ...before,
-      directories: [
-        ...new Set([this.#project.directory, directory, real, ...(hasContainers ? before.directories : [])]),
-      ],
-      sharesFile: name !== undefined || (hasContainers && before.sharesFile),
-    });
-    if (name !== undefined) this.add('names', name);
+    const [first] = await this.#project.files().catch(() => []);
+    const main = first !== undefined && this.#project.contains(first) ? first : undefined;
     if (main !== undefined) this.add('mainFiles', basename(main));
+    const directory = main === undefined ? this.#project.directory : dirname(main);
+    const current = [this.#project.directory, directory, await resolved(directory)];
+    const identity = this.#identity;
+    // an earlier target of a link belongs to the project only while a container has it
+    const inUse = directoriesOf(all.filter((one) => isOwn(identity, one)));
+    this.#note.write({ ...identity, directories: [...new Set([...current, ...inUse])] });
     const addIfLinked = async (label: string) => {
       const target = await resolved(label);
       if (this.#identity.directories.includes(target)) this.add('directories', label);
     };
-    await Promise.all([...new Set(all.flatMap(({ Labels }) => Labels?.[DIRECTORY] ?? []))].map(addIfLinked));
+    await Promise.all([...new Set(directoriesOf(all))].map(addIfLinked));
   }
 }

@@ -2,6 +2,7 @@
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { parseEnv } from 'node:util';
+import { isBelow } from '../../../schemas/resources/index.ts';
 import { composeLocation } from '../../../schemas/resources/workloads.ts';
 import { ignoring, readIfThere, textOf } from '../../system/index.ts';
 import { isExecutable } from '../diagnosis.ts';
@@ -35,8 +36,6 @@ interface Program {
   readonly isLegacy: boolean;
 }
 
-const normalized = (name: string) => name.toLowerCase().replaceAll(/[^-_a-z0-9]/g, '');
-
 /** The absolute paths in an error of Compose that do not exist. Skips URLs. */
 async function missingPathsIn(message: string): Promise<string[]> {
   const paths = message.match(/(?<![.\w/])\/[^/\s:;'"][^\s:;'"]*/g) ?? [];
@@ -66,12 +65,9 @@ export class ComposeProject {
     return parseEnv((await readIfThere(join(this.directory, '.env'))) ?? '');
   }
 
-  /** The project's name, if other projects may use its main file: that is in another directory, and .env sets a name. */
-  async distinctName(): Promise<string | undefined> {
-    const [main] = await this.files();
-    if (main === undefined || dirname(main) === this.directory) return undefined;
-    const { COMPOSE_PROJECT_NAME } = await this.#variables();
-    return COMPOSE_PROJECT_NAME ? normalized(COMPOSE_PROJECT_NAME) : undefined;
+  /** False for a file that other projects may use too. As the main file, it would give their containers the same labels. */
+  contains(file: string): boolean {
+    return isBelow(file, this.directory);
   }
 
   async #names(): Promise<string[]> {
@@ -132,6 +128,10 @@ export class ComposeProject {
   async model({ fresh = false } = {}): Promise<ComposeModel> {
     // without a file, Compose would search the directories above, which the policy has not allowed
     const [main = join(this.directory, 'compose.yaml')] = await this.files();
+    if (!this.contains(main))
+      throw new UnreadableError(
+        `COMPOSE_FILE in ${this.directory}/.env begins with ${main}, which other projects may use; put the first file into ${this.directory}`,
+      );
     if (await isMissing(main)) throw new UnreadableError(`${main} does not exist on this node`, [main]);
     const names = (await this.#names()).filter((name) => /\.(?:ya?ml|env)$/.test(name));
     const stats = await Promise.all(names.map((name) => stat(join(this.directory, name)).catch(() => undefined)));
@@ -159,6 +159,6 @@ export class ComposeProject {
     const variables = await this.#variables();
     const name = variables.COMPOSE_PROJECT_NAME || basename(await realpath(dirname(main)));
     const profiles = variables.COMPOSE_PROFILES?.split(',') ?? [];
-    return modelOf(text, { name: normalized(name), profiles });
+    return modelOf(text, { name: name.toLowerCase().replaceAll(/[^-_a-z0-9]/g, ''), profiles });
   }
 }

@@ -214,6 +214,7 @@ export class WorkloadResource implements Resource {
     const { startMs } = this.#timeouts;
     const signal = this.#limited(cancelled, startMs);
     this.#expected.clear();
+    this.#jobExitedMs = undefined;
     try {
       const launched = await this.#launch(signal, hold);
       return launched.ok ? await this.#awaitHealth(signal, hold) : launched;

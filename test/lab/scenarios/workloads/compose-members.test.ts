@@ -2,7 +2,7 @@
  * Which containers belong to a Compose project, and which of them must run.
  * Covers: node-agent/resources/workload node-agent/resources/container
  */
-import { deepEqual, equal, ok } from 'node:assert/strict';
+import { deepEqual, equal } from 'node:assert/strict';
 import { stringify } from 'yaml';
 import type { Host } from '../../index.ts';
 import { composeProject, composeService, historyOf, runCompose } from '../../workloads/index.ts';
@@ -95,26 +95,15 @@ for (const debian of DEBIANS)
       await stage.healthy();
     });
 
-    await stage.step(t, 'a standby leaves another project alone that shares the Compose file', async () => {
+    await stage.step(t, 'a standby refuses a shared main file, and leaves its other project alone', async () => {
       const { standby } = stage;
-      const services = { db: composeService('$PROCESS') };
-      await standby.writeFile('/srv/common/compose.yaml', stringify({ services }));
-      const useCommon = (name: string, process: string) =>
-        standby.writeFile(
-          `/srv/${name}/.env`,
-          `COMPOSE_FILE=../common/compose.yaml\nCOMPOSE_PROJECT_NAME=${name}\nPROCESS=${process}\n`,
-        );
-      await useCommon('twin', 'twin');
-      await useCommon('blog', 'shared');
-      await runCompose(standby, 'twin', ['up', '-d']);
-      await compose(standby, 'up -d');
-      await stage.until('the copy to start', async () => (await historyOf(standby, 'shared')).length > 0);
-      await stage.until('the copy to stop', () => pidsOf(standby, 'shared').length === 0);
-      deepEqual(await historyOf(standby, 'twin'), ['start']);
-      ok(pidsOf(standby, 'twin').length > 0);
-      await compose(standby, 'down');
+      await standby.writeFile('/srv/common/compose.yaml', stringify({ services: { db: composeService('common') } }));
+      await standby.writeFile('/srv/blog/.env', 'COMPOSE_FILE=../common/compose.yaml\n');
+      await runCompose(standby, 'common', ['up', '-d']);
+      await refuses(/begins with \/srv\/common\/compose\.yaml/);
       await standby.mustExec(['rm', '/srv/blog/.env']);
       await stage.healthy();
+      deepEqual(await historyOf(standby, 'common'), ['start']);
     });
 
     await stage.step(t, 'a new agent monitors the running services, although the file has lost one', async () => {

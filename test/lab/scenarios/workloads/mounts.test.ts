@@ -85,15 +85,6 @@ for (const debian of DEBIANS)
         assertOnlyOnOwner();
       });
 
-      await stage.step(t, 'a move releases the disks', async () => {
-        await stage.move(stage.standby);
-        assertOnlyOnOwner();
-        deepEqual(
-          (await stage.cluster.events()).filter(({ kind }) => kind === 'resource.failed'),
-          [],
-        );
-      });
-
       await stage.step(t, 'a start that can read the files leaves another project of the same name alone', async () => {
         const { owner, standby, cluster } = stage;
         await standby.writeFile('/srv/other/compose.yaml', stringify({ services: { db: composeService('other') } }));
@@ -106,6 +97,14 @@ for (const debian of DEBIANS)
         await runCompose(standby, 'other', ['-p', 'news', 'down']);
         await stage.command('cleanup', [news]);
         await stage.healthy();
+      });
+
+      await stage.step(t, 'a move releases the disks', async () => {
+        const failures = async () => (await stage.cluster.events()).filter(({ kind }) => kind === 'resource.failed');
+        const before = await failures();
+        await stage.move(stage.standby);
+        assertOnlyOnOwner();
+        deepEqual(await failures(), before);
       });
 
       await stage.step(t, 'the guard releases the disks while the daemons hang', async () => {
