@@ -7,6 +7,7 @@ import { writeDeb } from '../../../scripts/packaging/deb.ts';
 import type { Host } from '../hosts/host.ts';
 import { installNginx, installTestAgents } from '../services/services.ts';
 import { repoRoot } from '../tools/paths.ts';
+import { until } from '../tools/until.ts';
 import type { EnrolOptions, Product } from './product.ts';
 
 const LIB = '/usr/lib/holdfast';
@@ -122,9 +123,17 @@ export async function freezeAgent(host: Host, signal: 'SIGSTOP' | 'SIGKILL' = 'S
   await host.mustExec(['systemctl', 'kill', '--kill-whom=main', `--signal=${signal}`, 'holdfast.service']);
 }
 
-/** Undoes `freezeAgent` and starts the agent, as systemd would have. */
+/**
+ * Undoes `freezeAgent` and starts the agent, as systemd would have. The first start can fail: if a lease expires during
+ * it, the guard kills the agent, and systemd restarts it.
+ */
 export async function startAgentAgain(host: Host): Promise<void> {
   await host.mustExec(['rm', '/run/systemd/system/holdfast.service.d/alone.conf']);
   await host.mustExec(['systemctl', 'daemon-reload']);
-  await host.mustExec(['systemctl', 'start', 'holdfast.service']);
+  await host.mustExec(['systemctl', 'start', '--no-block', 'holdfast.service']);
+  await until(async () => (await host.exec(['systemctl', 'is-active', '--quiet', 'holdfast.service'])).code === 0, {
+    deadlineMs: 60_000,
+    everyMs: 100,
+    what: `the agent on ${host.name} to start`,
+  });
 }
