@@ -14,6 +14,8 @@ const LIB = '/usr/lib/holdfast';
 /** dpkg knows nothing of the packages that the laboratory has unpacked; their triggers are of no use here. */
 const DPKG_OPTIONS = ['force-depends', 'force-unsafe-io', 'no-triggers'];
 const LOG = '/var/log/holdfast.log';
+const FAULT_DROP_IN = '/run/systemd/system/holdfast.service.d/fault.conf';
+const EXITS = '/run/holdfast-exits';
 
 /** Each package's builder, and its large program, which takes longer to compress and unpack than the test runs. */
 const PACKAGES = {
@@ -118,17 +120,18 @@ export async function agentLog(host: Host, length = 2_000): Promise<string> {
 
 /** Freezes or kills the agent, and keeps systemd from restarting it after it is killed. */
 export async function freezeAgent(host: Host, signal: 'SIGSTOP' | 'SIGKILL' = 'SIGSTOP'): Promise<void> {
-  await host.writeFile('/run/systemd/system/holdfast.service.d/alone.conf', '[Service]\nRestart=no\n');
+  await host.writeFile(FAULT_DROP_IN, '[Service]\nRestart=no\n');
   await host.mustExec(['systemctl', 'daemon-reload']);
   await host.mustExec(['systemctl', 'kill', '--kill-whom=main', `--signal=${signal}`, 'holdfast.service']);
 }
 
 /**
- * Undoes `freezeAgent` and starts the agent, as systemd would have. The first start can fail: if a lease expires during
- * it, the guard kills the agent, and systemd restarts it.
+ * Undoes `freezeAgent` and starts the agent, as systemd would have. If a lease expires during the start, the guard kills
+ * the agent, and systemd restarts it. Any other exit is an error.
  */
 export async function startAgentAgain(host: Host): Promise<void> {
-  await host.mustExec(['rm', '/run/systemd/system/holdfast.service.d/alone.conf']);
+  await host.writeFile(EXITS, '');
+  await host.writeFile(FAULT_DROP_IN, `[Service]\nExecStopPost=+/bin/sh -c 'echo $$EXIT_STATUS >>${EXITS}'\n`);
   await host.mustExec(['systemctl', 'daemon-reload']);
   await host.mustExec(['systemctl', 'start', '--no-block', 'holdfast.service']);
   await until(async () => (await host.exec(['systemctl', 'is-active', '--quiet', 'holdfast.service'])).code === 0, {
@@ -136,4 +139,7 @@ export async function startAgentAgain(host: Host): Promise<void> {
     everyMs: 100,
     what: `the agent on ${host.name} to start`,
   });
+  const crashes = (await host.readFile(EXITS)).split('\n').filter((status) => status !== '' && status !== 'KILL');
+  if (crashes.length > 0)
+    throw new Error(`the agent on ${host.name} exited with ${crashes.join(', ')}:\n${await agentLog(host)}`);
 }
