@@ -130,7 +130,7 @@ export class ComposeProject {
     const [main = join(this.directory, 'compose.yaml')] = await this.files();
     if (!this.contains(main))
       throw new UnreadableError(
-        `COMPOSE_FILE in ${this.directory}/.env begins with ${main}, which is outside that directory; run docker compose down on every node, then begin it with a relative path inside, and keep the project's name with COMPOSE_PROJECT_NAME`,
+        `COMPOSE_FILE in ${this.directory}/.env begins with ${main}, which is outside that directory; the project needs a main file of its own, and must keep its name to keep its volumes (docs/containers.md#a-main-file-outside-the-directory)`,
       );
     if (await isMissing(main)) throw new UnreadableError(`${main} does not exist on this node`, [main]);
     const names = (await this.#names()).filter((name) => /\.(?:ya?ml|env)$/.test(name));
