@@ -7,7 +7,7 @@ import { filesNamed, filesOf, VM } from '../tiers.ts';
 import { packagesBuilt } from './machines/packages.ts';
 
 const USAGE = `npm run test:vm [-- FILE…]
-  FILE…  only these files; default: every test/vm/*.vm.ts, 20 to 140 minutes on two idle cores`;
+  FILE…  only these files; default: every test/vm/*.vm.ts, 20 to 165 minutes on two idle cores`;
 
 await command(USAGE, [], async (words) => {
   const files = words.length > 0 ? filesNamed(words) : filesOf(VM);
