@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { amountText } from '../messages/usage.ts';
 import { startPlayground } from '../playground/index.ts';
 import { type Amounts, amountsOf, DAY_MS, FREE_A_DAY, MEASURES, monthlyUsd } from '../schemas/cloudflare.ts';
-import { LEASE_PROFILES, type LeaseProfile } from '../schemas/limits.ts';
+import { LEASE_PROFILES, type LeaseProfile } from '../schemas/lease-timing.ts';
 import { Day, type DayOptions } from '../test/sim/day.ts';
 import { HEARTBEAT_MS } from '../worker/cluster/publisher.ts';
 import { benchOptions, wanted } from './lib/options.ts';

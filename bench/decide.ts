@@ -8,7 +8,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Config, NO_RULES } from '../schemas/document/config.ts';
-import { LEASE_PROFILES } from '../schemas/limits.ts';
+import { LEASE_PROFILES } from '../schemas/lease-timing.ts';
 import { DEFAULT_POLICY } from '../schemas/resources/index.ts';
 import { type Host, Lab, labUnavailable, monotonicMs } from '../test/lab/index.ts';
 import { type ClusterState, decide, emptyState, statusOf } from '../worker/decide/index.ts';

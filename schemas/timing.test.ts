@@ -9,7 +9,7 @@ import {
   type LeaseTiming,
   takeoverWaitMs,
   timingProblem,
-} from './limits.ts';
+} from './lease-timing.ts';
 
 const timings: Record<string, LeaseTiming> = {
   ...LEASE_PROFILES,

@@ -3,15 +3,14 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { it } from 'node:test';
 import {
-  ABSTAIN_AFTER_MS,
   fireInstant,
   GUARD_LATENESS_MS,
   LEASE_PROFILES,
   type LeaseTiming,
   noticesOutageMs,
   SUCCESSOR_LEASE_MS,
-  VOTER_LOST_MS,
-} from '../schemas/limits.ts';
+} from '../schemas/lease-timing.ts';
+import { ABSTAIN_AFTER_MS, VOTER_LOST_MS } from '../schemas/limits.ts';
 import { fencingProblem, timingWith } from '../schemas/wire/fencing.ts';
 
 const WATCHDOG = { kind: 'watchdog' } as const;
@@ -43,7 +42,7 @@ function documentedRows(): string[][] {
   return lines.map((line) => line.split(/\s*\|\s*/).slice(1, -1));
 }
 
-it('the table of times in docs/concepts.md matches schemas/limits.ts', () => {
+it('the table of times in docs/concepts.md matches schemas/lease-timing.ts', () => {
   const profiles = Object.entries(LEASE_PROFILES).toSorted(([, a], [, b]) => a.leaseMs - b.leaseMs);
   const seconds = (ms: number | undefined) => (ms === undefined ? 'unsupported' : String(ms / 1_000));
   assert.deepEqual(documentedRows(), [

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { StateFile } from '../node-agent/state/state-file.ts';
-import { LEASE_PROFILES } from '../schemas/limits.ts';
+import { LEASE_PROFILES } from '../schemas/lease-timing.ts';
 import { declare } from '../schemas/resources/index.ts';
 import { SUPPORTS_LINK_GRACE } from '../schemas/wire/capabilities.ts';
 import type { NodeConfig } from '../schemas/wire/reply.ts';

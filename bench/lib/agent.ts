@@ -1,7 +1,8 @@
 /** A minimal node: a key, signatures and reports. It decides nothing and runs nothing. */
 import { generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto';
 import type { Identity } from '../../node-agent/link/index.ts';
-import { MAX_LEASE_MS, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
+import { MAX_LEASE_MS } from '../../schemas/lease-timing.ts';
+import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import {
   fingerprintOf,

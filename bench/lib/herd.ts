@@ -11,7 +11,7 @@ import {
 } from '../../node-agent/leases/index.ts';
 import { newKeep } from '../../node-agent/leases/keeper/keeper.ts';
 import { type Identity, Transport } from '../../node-agent/link/index.ts';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { BenchNode } from './agent.ts';
 import { administer } from './renewers.ts';
 import type { Server } from './workerd.ts';

@@ -1,7 +1,8 @@
 /** A request for every route of the coordinator, in an order that builds a cluster, uses it and deletes it. */
 import type { Route } from '../../schemas/api/route.ts';
 import { ROUTES, type RouteId } from '../../schemas/api/routes.ts';
-import { MAX_EVENTS_PER_PAGE, MAX_LEASE_MS } from '../../schemas/limits.ts';
+import { MAX_LEASE_MS } from '../../schemas/lease-timing.ts';
+import { MAX_EVENTS_PER_PAGE } from '../../schemas/limits.ts';
 import { KEEPS_RECOVERY_SNAPSHOT } from '../../schemas/wire/capabilities.ts';
 import { type Answer, readAnswer } from '../../test/coordinator/answer.ts';
 import { TestNode } from '../../test/coordinator/node.ts';

@@ -3,7 +3,7 @@
  * an echo, and an echo behind the coordinator's own authentication and schema check.
  */
 import { DurableObject } from 'cloudflare:workers';
-import { RETRY_BATCH_MS } from '../../schemas/limits.ts';
+import { RETRY_BATCH_MS } from '../../schemas/lease-timing.ts';
 import { SIGNATURE_HEADERS } from '../../schemas/wire/session.ts';
 import { Authentication, agentRequest } from '../../worker/cluster/authentication.ts';
 import { ClusterKeys } from '../../worker/cluster/cluster-keys.ts';

@@ -18,7 +18,7 @@ import {
   unitOf,
 } from '../../node-agent/system/index.ts';
 import { orHealthy } from '../../schemas/doctor.ts';
-import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import type { LocalGroup } from '../client/local.ts';
 import { type Finding, findingMaker } from './finding.ts';
 

@@ -1,7 +1,7 @@
 import { test } from 'node:test';
 import type { Status } from '../../schemas/api/api.ts';
 import type { Webhook } from '../../schemas/api/webhook.ts';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { type ClusterFacts, clusterFindings } from './cluster.ts';
 import { expectFindings } from './testing/findings.ts';
 

@@ -8,7 +8,7 @@ import type { Status } from '../../schemas/api/api.ts';
 import type { GroupStatus, NodeStatus } from '../../schemas/api/status.ts';
 import type { Risk } from '../../schemas/api/warnings.ts';
 import type { Webhook } from '../../schemas/api/webhook.ts';
-import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import { count } from '../../schemas/phrases.ts';
 import { replicaFindings } from './drbd.ts';
 import { type Finding, findingMaker } from './finding.ts';

@@ -16,7 +16,7 @@ import {
 import { healthSchema } from '../../schemas/api/api.ts';
 import { problemSchema } from '../../schemas/api/problem.ts';
 import { type CloudflareError, cloudflareErrorIn } from '../../schemas/cloudflare-errors.ts';
-import { batchWindowMs, isShort, type LeaseTiming } from '../../schemas/limits.ts';
+import { batchWindowMs, isShort, type LeaseTiming } from '../../schemas/lease-timing.ts';
 import { pinIn } from '../../schemas/wire/pin.ts';
 import { type Finding, findingMaker } from './finding.ts';
 

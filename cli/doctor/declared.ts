@@ -2,7 +2,7 @@
 
 import type { DiagnosedOf } from '../../node-agent/resources/index.ts';
 import type { Config } from '../../schemas/document/config.ts';
-import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import { type NodeConfig, type NodeGroup, nodeGroups } from '../../schemas/wire/reply.ts';
 import { documentRevision } from '../../schemas/wire/revisions.ts';

@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { type DrbdConfig, parseDrbdConfig } from '../../node-agent/resources/drbd/config.ts';
 import { type DrbdFacts, drbdFindings } from '../../node-agent/resources/drbd/diagnose.ts';
 import { dumpXml } from '../../node-agent/resources/testing/drbd.ts';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import type { DrbdReplica } from '../../schemas/wire/replicas.ts';
 import { wanted } from './declared.ts';
 import { replicaFindings } from './drbd.ts';

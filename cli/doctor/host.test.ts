@@ -5,7 +5,7 @@ import type { Membership } from '../../node-agent/link/identity.ts';
 import type { DiagnosedOf } from '../../node-agent/resources/index.ts';
 import { journalFindings, writeBackFindings } from '../../node-agent/resources/mount/diagnose.ts';
 import { timeoutFindings } from '../../node-agent/resources/ocf/diagnose.ts';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import type { DeclaredTimes } from '../../schemas/resources/index.ts';
 import {
   type AgentProcessFacts,

@@ -14,7 +14,7 @@ import {
   textAt,
   virtualMachine,
 } from '../../node-agent/system/index.ts';
-import { CLOCK_RATE_ERROR } from '../../schemas/limits.ts';
+import { CLOCK_RATE_ERROR } from '../../schemas/lease-timing.ts';
 import { type Finding, findingMaker } from './finding.ts';
 
 const CLOCK_SOURCES = '/sys/devices/system/clocksource/clocksource0';

@@ -2,7 +2,7 @@
 
 import { type Diagnosis, type DiagnosisContext, resourceType } from '../../node-agent/resources/index.ts';
 import { type Check, type Finding, findingMaker } from '../../schemas/doctor.ts';
-import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import { ALL_KINDS } from '../../schemas/resources/index.ts';
 import { type Declared, wanted } from './declared.ts';
 import { guarded } from './finding.ts';

@@ -4,7 +4,7 @@ import { LOAD_SOFTDOG } from '../../node-agent/leases/index.ts';
 import { resetFile } from '../../node-agent/state/index.ts';
 import type { WatchdogDevice } from '../../node-agent/system/index.ts';
 import { type SeenProcess, textAt, watchdogDevices, watchdogProcess } from '../../node-agent/system/index.ts';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { fencingProblem } from '../../schemas/wire/fencing.ts';
 import { guardProcess, optionIn } from './agent.ts';
 import type { Declared } from './declared.ts';

@@ -2,7 +2,7 @@
  * O6: a paused group survives a lost guard. Its pause extension leaves time to start a new guard and restore the lost
  * one's state. The next agent continues the incarnation. Groups that are not paused are stopped first (O4).
  */
-import { CLOCK_GRANULARITY_MS } from '../../schemas/limits.ts';
+import { CLOCK_GRANULARITY_MS } from '../../schemas/lease-timing.ts';
 import {
   guardFireInstant,
   type KeepEvent,

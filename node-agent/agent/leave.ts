@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { unitsOf } from '../groups/index.ts';
 import { GuardClient, GuardError, type GuardState } from '../guard/index.ts';
 import { capabilitiesWith } from '../leases/index.ts';

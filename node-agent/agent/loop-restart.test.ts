@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import { GUARD_LATENESS_MS, LEASE_PROFILES } from '../../schemas/limits.ts';
+import { GUARD_LATENESS_MS, LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { declare } from '../../schemas/resources/index.ts';
 import { bootMs, Cgroups } from '../system/index.ts';
 import { isAlive, until } from '../system/testing/system.ts';

@@ -3,7 +3,8 @@
  * and executes the resulting effects (effects.ts). It makes no decisions.
  */
 
-import { CLOCK_GRANULARITY_MS, MAX_TIMER_MS } from '../../schemas/limits.ts';
+import { CLOCK_GRANULARITY_MS } from '../../schemas/lease-timing.ts';
+import { MAX_TIMER_MS } from '../../schemas/limits.ts';
 import type { Ownership } from '../../schemas/ownership.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { GroupReport } from '../../schemas/wire/report.ts';

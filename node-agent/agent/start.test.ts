@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { customTiming } from '../../schemas/limits.ts';
+import { customTiming } from '../../schemas/lease-timing.ts';
 import { rawPublicKey } from '../../schemas/wire/session.ts';
 import { joinCluster } from '../link/identity.ts';
 import { joinRequest } from '../link/testing/join.ts';

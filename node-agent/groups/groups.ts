@@ -3,7 +3,7 @@
  * policy. Also the groups that this node refuses, and why.
  */
 
-import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import { MAX_GROUPS } from '../../schemas/limits.ts';
 import { exclusiveKeysIn } from '../../schemas/resources/index.ts';
 import { truncateReasons } from '../../schemas/wire/conditions.ts';

@@ -1,7 +1,7 @@
 /** The configuration on disk names every resource that may run, at every moment of a change. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { declare } from '../../schemas/resources/index.ts';
 import { keyOf } from './plan.ts';
 import { SavedConfig } from './saved-config.ts';

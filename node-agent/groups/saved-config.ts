@@ -3,7 +3,7 @@
  * a resource is saved before it starts, and stays until it is verified to be down or another group has it. So during a
  * change the file mixes two revisions, and has the number of the earlier one.
  */
-import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import { exclusiveKeyNames, type ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { NodeConfig, NodeGroup } from '../../schemas/wire/reply.ts';
 import type { StateFile } from '../state/index.ts';

@@ -46,7 +46,7 @@ export interface GuardLease {
   readonly epoch: number;
   /** The lease's expiry. */
   readonly deadlineMs: number;
-  /** When the guard fires and addresses expire; at most the deadline (`fireInstant` in schemas/limits.ts). */
+  /** When the guard fires and addresses expire; at most the deadline (`fireInstant` in schemas/lease-timing.ts). */
   readonly fireAtMs: number;
 }
 

@@ -8,7 +8,7 @@ import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
-import { CLOCK_GRANULARITY_MS } from '../../schemas/limits.ts';
+import { CLOCK_GRANULARITY_MS } from '../../schemas/lease-timing.ts';
 import { bootMs } from '../system/index.ts';
 import { compileGuard } from '../system/testing/compile.ts';
 import { isAlive, until } from '../system/testing/system.ts';

@@ -3,7 +3,7 @@
  * reports any problem, so that no group is granted that could not be fenced.
  */
 
-import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import { RESOURCE_CAPABILITIES } from '../../schemas/resources/index.ts';
 import {
   ABSTAINS,

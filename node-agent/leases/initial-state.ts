@@ -3,7 +3,7 @@
  * means a new incarnation, which begins in quarantine (P3).
  */
 
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { type HostReset, timingWith } from '../../schemas/wire/fencing.ts';
 import type { NodeConfig } from '../../schemas/wire/reply.ts';
 import type { GuardClient } from '../guard/index.ts';

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { AdaptiveTimeout } from './adaptive-timeout.ts';
 
 test('the timeout grows during a long silence, and decays afterwards', () => {

@@ -3,7 +3,7 @@ import { chmod, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { isSignedBy, joinText, rawPublicKey } from '../../schemas/wire/session.ts';
 import { identityFiles } from '../state/paths.ts';
 import { StateFile } from '../state/state-file.ts';

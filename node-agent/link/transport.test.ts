@@ -2,7 +2,8 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
-import { LEASE_PROFILES, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
+import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { type Member, rawPublicKey } from '../../schemas/wire/session.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { createHmac, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { describe, it } from 'node:test';
+import { MAX_LEASE_MS } from '../../schemas/lease-timing.ts';
 import {
   LEASES_PER_ASK,
   MAX_EPOCH,
-  MAX_LEASE_MS,
   MAX_NAME_LENGTH,
   MAX_PEER_MESSAGE_BYTES,
   MAX_PROMISES_PER_MESSAGE,

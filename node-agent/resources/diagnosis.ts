@@ -4,7 +4,7 @@ import { accessSync, constants } from 'node:fs';
 import { join } from 'node:path';
 import type { Check } from '../../schemas/doctor.ts';
 import { type Finding, findingMaker } from '../../schemas/doctor.ts';
-import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import type { DeclarationOf, ResourceDeclaration, ResourceKind } from '../../schemas/resources/index.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
 import { installCommand, type Systemd, tolerating } from '../system/index.ts';

@@ -1,6 +1,6 @@
 /** The lease that `lease: auto` has chosen, and why. */
 import * as z from 'zod';
-import { AUTO_TIMINGS } from '../limits.ts';
+import { AUTO_TIMINGS } from '../lease-timing.ts';
 import { nameSchema } from '../names.ts';
 
 const node = nameSchema;

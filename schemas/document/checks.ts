@@ -10,10 +10,9 @@ import {
   isShort,
   LEASE_PROFILES,
   type LeaseTiming,
-  MAX_ABSTAIN_AFTER_MS,
-  MAX_GROUPS,
   timingProblem,
-} from '../limits.ts';
+} from '../lease-timing.ts';
+import { MAX_ABSTAIN_AFTER_MS, MAX_GROUPS } from '../limits.ts';
 import { probedAddress, readNeed } from '../resources/conditions.ts';
 import type { ResourceDeclaration } from '../resources/index.ts';
 import { exclusivityOf, TWICE_RISK } from '../resources/index.ts';

@@ -9,17 +9,21 @@
 import * as z from 'zod';
 import { DURATION_HINT, durationPattern, formatDuration, parseDuration } from '../duration.ts';
 import {
-  ABSTAIN_AFTER_MS,
   DEFAULT_PROFILE,
-  FAILURE_COUNT,
-  FAILURE_WINDOW_MS,
   LEASE_PROFILES,
   type LeaseTiming,
+  MAX_LEASE_MS,
+  MIN_LEASE_MS,
+  MIN_RENEW_MS,
+} from '../lease-timing.ts';
+import {
+  ABSTAIN_AFTER_MS,
+  FAILURE_COUNT,
+  FAILURE_WINDOW_MS,
   MAX_ABSTAIN_AFTER_MS,
   MAX_FAILURE_COUNT,
   MAX_GROUPS,
   MAX_LABELS,
-  MAX_LEASE_MS,
   MAX_NAME_LENGTH,
   MAX_NEEDS,
   MAX_NODES,
@@ -28,8 +32,6 @@ import {
   MAX_RELATED_GROUPS,
   MAX_RESOURCES_PER_GROUP,
   MIN_INTERVAL_MS,
-  MIN_LEASE_MS,
-  MIN_RENEW_MS,
   type OperationTimes,
 } from '../limits.ts';
 import { nameSchema } from '../names.ts';

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { LEASE_PROFILES, MAX_BODY_BYTES } from '../limits.ts';
+import { LEASE_PROFILES } from '../lease-timing.ts';
+import { MAX_BODY_BYTES } from '../limits.ts';
 import { DEFAULT_POLICY, declarationSchema } from '../resources/index.ts';
 import { withGroups, withResource } from '../testing/document.ts';
 import { NO_RULES } from './config.ts';

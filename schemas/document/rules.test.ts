@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { LEASE_PROFILES } from '../limits.ts';
+import { LEASE_PROFILES } from '../lease-timing.ts';
 import { inside, testRefusals } from '../testing/document.ts';
 import { NO_RULES } from './config.ts';
 import { parseDocument } from './document.ts';

@@ -1,7 +1,7 @@
 /** The inequalities I1, I2 and I6 with a watchdog. */
 import { equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import { activationReserveMs, customTiming, fireInstant, LEASE_PROFILES, timingProblem } from '../limits.ts';
+import { activationReserveMs, customTiming, fireInstant, LEASE_PROFILES, timingProblem } from '../lease-timing.ts';
 import { fencingProblem, timingWith, watchdogSeconds } from './fencing.ts';
 
 const { default: usual, fast, wan } = LEASE_PROFILES;

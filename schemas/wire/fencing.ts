@@ -1,5 +1,5 @@
 /**
- * The fencing of a node, and the timing that follows from it. The timing of a cluster (limits.ts) assumes the guard alone; a node with a reset
+ * The fencing of a node, and the timing that follows from it. The timing of a cluster (lease-timing.ts) assumes the guard alone; a node with a reset
  * behind its guard, by a watchdog or sysrq, adds that.
  *
  * How the stop budget S is spent before a deadline, with a watchdog of W in the profile `default` (S 1.5 s, W 1 s, δ 0.2 s):
@@ -19,9 +19,9 @@ import {
   GUARD_LATENESS_MS,
   LEASE_PROFILES,
   type LeaseTiming,
-  MAX_DETAIL_LENGTH,
   timingProblem,
-} from '../limits.ts';
+} from '../lease-timing.ts';
+import { MAX_DETAIL_LENGTH } from '../limits.ts';
 
 /** As a node reports it. `problem`: it cannot use the reset that it is set up with, and starts nothing. */
 export const fencingSchema = z.object({

@@ -10,7 +10,8 @@
  */
 
 import * as z from 'zod';
-import { MAX_EPOCH, MAX_LEASE_MS, MAX_PROMISES_PER_MESSAGE } from '../limits.ts';
+import { MAX_LEASE_MS } from '../lease-timing.ts';
+import { MAX_EPOCH, MAX_PROMISES_PER_MESSAGE } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { durationMs } from './fields.ts';
 

@@ -5,15 +5,8 @@
  */
 import * as z from 'zod';
 import type { Config } from '../document/config.ts';
-import {
-  MAX_EPOCH,
-  MAX_GROUPS,
-  MAX_LEASE_MS,
-  MAX_NODES,
-  MAX_PROMOTABLE,
-  MAX_RETRIES,
-  timingProblem,
-} from '../limits.ts';
+import { MAX_LEASE_MS, MAX_RETRIES, timingProblem } from '../lease-timing.ts';
+import { MAX_EPOCH, MAX_GROUPS, MAX_NODES, MAX_PROMOTABLE } from '../limits.ts';
 import { nameSchema } from '../names.ts';
 import { needOn } from '../resources/conditions.ts';
 import { onNode } from '../resources/index.ts';

@@ -1,7 +1,8 @@
 /** A node checks limits of what it receives. */
 import { equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import { LEASE_PROFILES, type LeaseTiming, MAX_OPERATION_MS } from '../limits.ts';
+import { LEASE_PROFILES, type LeaseTiming } from '../lease-timing.ts';
+import { MAX_OPERATION_MS } from '../limits.ts';
 import { nodeConfigSchema } from './reply.ts';
 
 const withTiming = (changes: Partial<LeaseTiming>) =>

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { Miniflare } from 'miniflare';
-import { LEASE_PROFILES, MAX_LEASE_MS } from '../../schemas/limits.ts';
+import { LEASE_PROFILES, MAX_LEASE_MS } from '../../schemas/lease-timing.ts';
 import { type Answer, readAnswer } from './answer.ts';
 import { TestNode } from './node.ts';
 import { type WorkerSetting, workerOptions } from './worker.ts';

@@ -9,7 +9,7 @@ import { whyUnmanaged } from '../../node-agent/groups/runner/state.ts';
 import type { Broken } from '../../node-agent/leases/index.ts';
 import type { KeepEffect, KeepState } from '../../node-agent/leases/keeper/keeper.ts';
 import { brokenText } from '../../schemas/invariants.ts';
-import { CLOCK_GRANULARITY_MS, CLOCK_RATE_ERROR } from '../../schemas/limits.ts';
+import { CLOCK_GRANULARITY_MS, CLOCK_RATE_ERROR } from '../../schemas/lease-timing.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Agent } from './agent.ts';
 import type { Host } from './host.ts';

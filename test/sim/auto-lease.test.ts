@@ -1,7 +1,7 @@
 /** `lease: auto` with the real agents and engine, in simulated time. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import { AUTO_SHORTEN_AFTER_MS } from '../../schemas/limits.ts';
+import { AUTO_SHORTEN_AFTER_MS } from '../../schemas/lease-timing.ts';
 import { Cluster } from './cluster.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
 import { COORDINATOR } from './network.ts';

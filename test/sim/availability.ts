@@ -2,7 +2,7 @@
  * Checks that a coordinator outage stops no group whose voters are up and reach each other. The watch is set when an
  * outage begins with no other fault, and lifted when it ends.
  */
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { isSuperseded } from '../../worker/decide/leases/lease.ts';
 import type { Cluster } from './cluster.ts';
 import type { Host } from './host.ts';

@@ -1,5 +1,5 @@
 /** CLOCK_BOOTTIME of one host. It also runs during suspend, slightly fast or slow, independent of other clocks. */
-import { CLOCK_GRANULARITY_MS, CLOCK_RATE_ERROR } from '../../schemas/limits.ts';
+import { CLOCK_GRANULARITY_MS, CLOCK_RATE_ERROR } from '../../schemas/lease-timing.ts';
 import type { World } from './world.ts';
 
 export class HostClock {

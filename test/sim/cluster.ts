@@ -2,7 +2,7 @@
 
 import type { CoordinatorLocation } from '../../node-agent/link/index.ts';
 import type { Config } from '../../schemas/document/config.ts';
-import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import type { DownMessage } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { type ClusterKind, VariedKind } from './clusters.ts';

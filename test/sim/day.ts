@@ -5,7 +5,7 @@
 import type { Usage } from '../../schemas/api/usage.ts';
 import { type Amounts, amountsOf, DAY_MS, NOTHING } from '../../schemas/cloudflare.ts';
 import { type Config, NO_RULES } from '../../schemas/document/config.ts';
-import type { LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import { DEFAULT_POLICY } from '../../schemas/resources/index.ts';
 import type { DownMessage } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';

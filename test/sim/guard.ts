@@ -11,7 +11,7 @@ import {
 import { stopInstant } from '../../node-agent/leases/keeper/expiry.ts';
 import type { Holding } from '../../node-agent/resources/index.ts';
 import { SCOPES_DIRECTORY } from '../../node-agent/resources/workload/testing/kernel.ts';
-import { GUARD_LATENESS_MS } from '../../schemas/limits.ts';
+import { GUARD_LATENESS_MS } from '../../schemas/lease-timing.ts';
 import type { Voters } from '../../schemas/wire/report.ts';
 import type { Agent } from './agent.ts';
 import type { Host } from './host.ts';

@@ -3,7 +3,7 @@
  * two. Pending events then run when it resumes, or never.
  */
 import type { Clock, Timer } from '../../node-agent/system/index.ts';
-import { GUARD_LATENESS_MS } from '../../schemas/limits.ts';
+import { GUARD_LATENESS_MS } from '../../schemas/lease-timing.ts';
 import type { Host } from './host.ts';
 import { runMicrotasks } from './microtasks.ts';
 import type { Random } from './random.ts';

@@ -1,7 +1,7 @@
 /** A coordinator that stalls while a timer is pending, with and without Cloudflare's clamped clock. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { Day } from './day.ts';
 
 const timing = LEASE_PROFILES.default;

@@ -1,5 +1,5 @@
 /** Situations of services that run and do not work, of where a group may run, and of what runs on every node. */
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { needDeclaration } from '../../schemas/resources/conditions.ts';
 import { declare } from '../../schemas/resources/index.ts';
 import type { GroupReport, ResourceReport } from '../../schemas/wire/report.ts';

@@ -1,6 +1,6 @@
 import { equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import { LEASE_PROFILES, RENEWAL_BATCH_MS, RETRY_BATCH_MS } from '../../schemas/limits.ts';
+import { LEASE_PROFILES, RENEWAL_BATCH_MS, RETRY_BATCH_MS } from '../../schemas/lease-timing.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { decide } from '../decide/index.ts';
 import { TestCluster } from '../decide/testing/cluster.ts';

@@ -2,7 +2,7 @@
  * Decides which renewals share a commit (protocol.md, Cost). All nodes report at about the same moment. The first report waits for the
  * others, so that one written row serves all of them: for `batchWindowMs`, or as long as their measured round trips take (round-trips.ts).
  */
-import { batchWindowMs, type LeaseTiming, RETRY_BATCH_MS } from '../../schemas/limits.ts';
+import { batchWindowMs, type LeaseTiming, RETRY_BATCH_MS } from '../../schemas/lease-timing.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { type ClusterState, type Outcome, timingOf } from '../decide/index.ts';
 import { RoundTrips } from './round-trips.ts';

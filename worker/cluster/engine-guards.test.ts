@@ -6,7 +6,7 @@ import { deepEqual, equal, ok, throws } from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { describe, test } from 'node:test';
 import { NO_RULES } from '../../schemas/document/config.ts';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { DEFAULT_POLICY } from '../../schemas/resources/index.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';

@@ -8,7 +8,8 @@
  * A timer triggers the next tick. Where timers cost money, the engine sets none while it expects a report before that
  * tick, and leaves a distant tick to the stored alarm (sleep.ts).
  */
-import { BACKSTOP_ALARM_MS, LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
+import { BACKSTOP_ALARM_MS } from '../../schemas/limits.ts';
 import type { Renewals, Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import {

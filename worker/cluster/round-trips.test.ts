@@ -1,6 +1,6 @@
 import { equal } from 'node:assert/strict';
 import { test } from 'node:test';
-import { LEASE_PROFILES, type LeaseTiming } from '../../schemas/limits.ts';
+import { LEASE_PROFILES, type LeaseTiming } from '../../schemas/lease-timing.ts';
 import { RoundTrips } from './round-trips.ts';
 
 const DUE = 100_000;

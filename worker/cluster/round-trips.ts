@@ -2,7 +2,7 @@
  * Measures the round trip of each node. A reply schedules the node's next report, which arrives one round trip late
  * because both have to travel. So reports scheduled for the same moment arrive as far apart as the round trips differ.
  */
-import { batchWindowMs, isShort, type LeaseTiming } from '../../schemas/limits.ts';
+import { batchWindowMs, isShort, type LeaseTiming } from '../../schemas/lease-timing.ts';
 
 const REMEMBERED = 32;
 /** A round trip and the wait for others take at most this share of the time after which a node repeats its report. The rest is for the write. */

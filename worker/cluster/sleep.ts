@@ -5,7 +5,8 @@
  * its memory meanwhile, because reports come more often than the platform hibernates it. If no report comes, the stored alarm wakes it.
  */
 import { HIBERNATES_AFTER_MS } from '../../schemas/cloudflare.ts';
-import { BACKSTOP_ALARM_MS, type LeaseTiming } from '../../schemas/limits.ts';
+import type { LeaseTiming } from '../../schemas/lease-timing.ts';
+import { BACKSTOP_ALARM_MS } from '../../schemas/limits.ts';
 
 /** The longest pause between two events that does not risk the object's memory. */
 export const KEEPS_MEMORY_MS = 0.8 * HIBERNATES_AFTER_MS;

@@ -4,8 +4,8 @@
  */
 import type { Operation } from '../../schemas/api/api.ts';
 import { type Config, NO_RULES } from '../../schemas/document/config.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import {
-  LEASE_PROFILES,
   MAX_STORED_DECISIONS,
   MAX_STORED_EVENTS,
   MAX_STORED_OPERATIONS,

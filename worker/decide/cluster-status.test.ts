@@ -1,7 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Decision } from '../../schemas/api/decisions.ts';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { statusOf, whyOf } from './cluster-status.ts';
 import { violationsText } from './status/group-state.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';

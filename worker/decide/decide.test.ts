@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Operation } from '../../schemas/api/api.ts';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { statusOf } from './cluster-status.ts';
 import { nextTick } from './controllers.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';

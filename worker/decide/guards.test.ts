@@ -1,7 +1,7 @@
 /** Safety checks of the coordinator that no other test covers: `npm run mutants` removes each of them. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { eligibleVoters } from './leases/voters.ts';
 import { TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { newestRenewals } from './reply.ts';
 import { config, TAKEOVER_MS, TestCluster } from './testing/cluster.ts';
 

@@ -2,7 +2,8 @@
 
 import type { Config, GroupConfig } from '../../schemas/document/config.ts';
 import { promotableOf } from '../../schemas/document/promotion.ts';
-import { MIN_RENEW_MS, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
+import { MIN_RENEW_MS } from '../../schemas/lease-timing.ts';
+import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../schemas/limits.ts';
 import {
   ABSTAINS,
   ADAPTS_LEASE,

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { statusOf } from './cluster-status.ts';
 import type { CoordinatorEvent } from './model/events.ts';

@@ -1,7 +1,8 @@
 /** Requests of people, for any cluster, do not delay the renewals of other clusters. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { LEASE_PROFILES, MAX_DOCUMENTS_AT_ONCE, MAX_GROUPS } from '../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
+import { MAX_DOCUMENTS_AT_ONCE, MAX_GROUPS } from '../../schemas/limits.ts';
 import { documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
 
 const coordinator = await startCoordinator();

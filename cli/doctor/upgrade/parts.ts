@@ -3,7 +3,7 @@
 import { capabilitiesWith } from '../../../node-agent/leases/index.ts';
 import type { Status } from '../../../schemas/api/api.ts';
 import type { Release, Versions } from '../../../schemas/api/versions.ts';
-import type { LeaseTiming } from '../../../schemas/limits.ts';
+import type { LeaseTiming } from '../../../schemas/lease-timing.ts';
 import * as can from '../../../schemas/wire/capabilities.ts';
 
 export interface UpgradeFacts {

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { capabilitiesWith } from '../../../node-agent/leases/index.ts';
 import type { Operation, Status } from '../../../schemas/api/api.ts';
 import type { Versions } from '../../../schemas/api/versions.ts';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { expectFindings } from '../testing/findings.ts';
 import type { UpgradeFacts } from './parts.ts';
 import { upgradePlan, versionFindings } from './plan.ts';

@@ -5,7 +5,7 @@ import { ruledOut, successor } from '../../../messages/takeover.ts';
 import { packageCommand } from '../../../node-agent/system/index.ts';
 import { chosenTiming } from '../../../schemas/api/auto-lease.ts';
 import { formatElapsed } from '../../../schemas/duration.ts';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { someOf } from '../../../schemas/phrases.ts';
 import { newestOf, type Part, partText, type UpgradeFacts } from './parts.ts';
 

@@ -3,7 +3,7 @@
  * the others are arbitrary valid or invalid messages.
  */
 import fc from 'fast-check';
-import { LEASE_PROFILES, type LeaseTiming } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES, type LeaseTiming } from '../../../schemas/lease-timing.ts';
 import {
   DEFAULT_POLICY,
   type FailurePolicy,

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, type TestContext } from 'node:test';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { Cgroups } from '../../system/index.ts';
 import { noCgroups, until } from '../../system/testing/system.ts';

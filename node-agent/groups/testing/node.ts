@@ -1,5 +1,6 @@
 /** The groups of one node on a fake machine with a few units. Checks every action and configuration write. */
-import { LEASE_PROFILES, OPERATION_TIMES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
+import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import { silent } from '../../system/index.ts';
 import { FakeClock } from '../../system/testing/clock.ts';

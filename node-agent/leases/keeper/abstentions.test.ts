@@ -1,7 +1,7 @@
 /** A1 to A5: the owner and its voters during a coordinator outage. */
 import { deepEqual, equal, notEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES, takeoverWaitMs } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES, takeoverWaitMs } from '../../../schemas/lease-timing.ts';
 import { heldLease, Keeper, renewed, START } from '../testing/keeper.ts';
 import { shouldAbstain, waitingForOwner } from './abstentions.ts';
 import { composeAsks } from './keeper.ts';

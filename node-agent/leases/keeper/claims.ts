@@ -3,7 +3,8 @@
  * its quarantine (P3), and never against its own promise (P4). Pure, as keeper.ts.
  */
 import { foldSteps } from '../../../schemas/fold-steps.ts';
-import { CLOCK_GRANULARITY_MS, PREPARE_MS } from '../../../schemas/limits.ts';
+import { CLOCK_GRANULARITY_MS } from '../../../schemas/lease-timing.ts';
+import { PREPARE_MS } from '../../../schemas/limits.ts';
 import type { Renewals, Reply } from '../../../schemas/wire/reply.ts';
 import type { Claim } from '../../../schemas/wire/report.ts';
 import { abstains } from './abstentions.ts';

@@ -2,7 +2,7 @@
  * A drill evaluates this node's leases as if the coordinator were unreachable, to show whether all needed promises
  * arrive in time. It only reads the keeper's state, so no decision can depend on it. Pure, as keeper.ts.
  */
-import { noticesOutageMs } from '../../../schemas/limits.ts';
+import { noticesOutageMs } from '../../../schemas/lease-timing.ts';
 import type { DrillFindings, DrillOrder } from '../../../schemas/wire/drill.ts';
 import { lastsUntil } from './paused.ts';
 import type { KeepState, OwnedLease } from './state.ts';

@@ -1,6 +1,6 @@
 /** One lease of this node: its extension (O1, O2), its expiry (O3) and its voters (C3). Pure, as keeper.ts. */
 import { foldSteps } from '../../../schemas/fold-steps.ts';
-import { fireInstant, GUARD_LATENESS_MS } from '../../../schemas/limits.ts';
+import { fireInstant, GUARD_LATENESS_MS } from '../../../schemas/lease-timing.ts';
 import type { LeaseVerdict } from '../../../schemas/wire/reply.ts';
 import { withAbstaining, withFreed } from './abstentions.ts';
 import { obey } from './orders.ts';

@@ -1,7 +1,7 @@
 /** Safety checks of the lease keeper that no other test covers. `npm run mutants` removes each of them. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { fireInstant, LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { fireInstant, LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import type { Observation } from '../../../schemas/wire/reply.ts';
 import { free, grant, heldLease, Keeper, renewed, START } from '../testing/keeper.ts';
 import { composeAsks } from './keeper.ts';

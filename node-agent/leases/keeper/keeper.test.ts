@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { activationReserveMs, fireInstant, GUARD_LATENESS_MS, LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { activationReserveMs, fireInstant, GUARD_LATENESS_MS, LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { timingWith } from '../../../schemas/wire/fencing.ts';
 import type { Grant, LeaseVerdict } from '../../../schemas/wire/reply.ts';
 import { free, grant, heldLease, Keeper, renewed, START } from '../testing/keeper.ts';

@@ -15,9 +15,8 @@ import {
   CLOCK_GRANULARITY_MS,
   LEASE_PROFILES,
   type LeaseTiming,
-  PROTOCOL_MAJOR,
-  PROTOCOL_MINOR,
-} from '../../../schemas/limits.ts';
+} from '../../../schemas/lease-timing.ts';
+import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
 import { timingWith } from '../../../schemas/wire/fencing.ts';
 import type { Grant, LeaseVerdict, NodeConfig, Reply } from '../../../schemas/wire/reply.ts';
 import type { Fact, Report } from '../../../schemas/wire/report.ts';

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { free, grant, heldLease, Keeper, renewed } from '../testing/keeper.ts';
 import { nextDue, reportDue } from './keeper.ts';
 import { withCleanups } from './orders.ts';

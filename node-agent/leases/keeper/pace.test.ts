@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { free, Keeper, renewed } from '../testing/keeper.ts';
 import type { KeepEvent } from './keeper.ts';
 import { reportDue } from './keeper.ts';

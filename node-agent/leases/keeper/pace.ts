@@ -2,7 +2,7 @@
  * Limits the reports in flight. Changes are reported at once unless two reports are unanswered; otherwise a slow
  * coordinator would get ever more, until its replies are too old to extend a lease. Timed retries are always sent.
  */
-import type { LeaseTiming } from '../../../schemas/limits.ts';
+import type { LeaseTiming } from '../../../schemas/lease-timing.ts';
 import type { KeepState, Request } from './state.ts';
 
 /** One report that is being answered, and one with the changes since. */

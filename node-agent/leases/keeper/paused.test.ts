@@ -1,7 +1,7 @@
 /** O6: a paused group keeps its lease while its owner is cut off. After the pause it expires as usual. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { Keeper, renewed } from '../testing/keeper.ts';
 import { stopInstant } from './expiry.ts';
 import { nextDue } from './keeper.ts';

@@ -1,6 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES, PREPARE_MS, takeoverWaitMs } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES, takeoverWaitMs } from '../../../schemas/lease-timing.ts';
+import { PREPARE_MS } from '../../../schemas/limits.ts';
 import type { Observation } from '../../../schemas/wire/reply.ts';
 import { grant, heldLease, Keeper, renewed, START } from '../testing/keeper.ts';
 import { askDue, composeAsks, type KeepEffect, type KeepState, nextDue } from './keeper.ts';

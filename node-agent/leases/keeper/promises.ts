@@ -4,7 +4,8 @@
  *
  * Owners ask all the time, so that the start of an outage leaves no gap.
  */
-import { CLOCK_GRANULARITY_MS, LEASES_PER_ASK, MAX_EPOCH_STEP, takeoverWaitMs } from '../../../schemas/limits.ts';
+import { CLOCK_GRANULARITY_MS, takeoverWaitMs } from '../../../schemas/lease-timing.ts';
+import { LEASES_PER_ASK, MAX_EPOCH_STEP } from '../../../schemas/limits.ts';
 import type { PeerAnswer, PeerAsk } from '../../../schemas/wire/peer.ts';
 import {
   abstentionReplyFields,

@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES, type LeaseTiming, PREPARE_MS, SUCCESSOR_LEASE_MS } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES, type LeaseTiming, SUCCESSOR_LEASE_MS } from '../../../schemas/lease-timing.ts';
+import { PREPARE_MS } from '../../../schemas/limits.ts';
 import type { NodeConfig, Observation } from '../../../schemas/wire/reply.ts';
 import { nodeRevision } from '../../../schemas/wire/revisions.ts';
 import { free, grant, heldLease, Keeper, renewed, START } from '../testing/keeper.ts';

@@ -3,7 +3,7 @@
  * arrives in time, the node stops all groups at once, gracefully, while their leases last. Pure, as keeper.ts.
  */
 import { foldSteps } from '../../../schemas/fold-steps.ts';
-import { LEASE_PROFILES, SUCCESSOR_LEASE_MS } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES, SUCCESSOR_LEASE_MS } from '../../../schemas/lease-timing.ts';
 import { drain } from './orders.ts';
 import { reportSoon } from './pace.ts';
 import { type KeepOutcome, type KeepState, nothing, type OwnedLease } from './state.ts';

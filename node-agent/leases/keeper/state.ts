@@ -1,6 +1,6 @@
 /** The lease keeper's state, events and effects. Times are ms of this host's CLOCK_BOOTTIME. */
 import type { BrokenInvariant } from '../../../schemas/invariants.ts';
-import type { LeaseTiming } from '../../../schemas/limits.ts';
+import type { LeaseTiming } from '../../../schemas/lease-timing.ts';
 import type { HostReset } from '../../../schemas/wire/fencing.ts';
 import type { PeerAnswer, PeerAsk } from '../../../schemas/wire/peer.ts';
 import type { NodeConfig, Renewals, Reply, Restart } from '../../../schemas/wire/reply.ts';

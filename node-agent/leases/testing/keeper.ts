@@ -1,6 +1,6 @@
 /** Test driver for the lease keeper of one node. */
 
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import type { Grant, LeaseVerdict, Observation, Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import {

@@ -4,7 +4,7 @@ import { generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { afterEach } from 'node:test';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import type { KnownCoordinator, Peer, PeerAnswer, PeerAsk } from '../../../schemas/wire/peer.ts';
 import { rawPublicKey } from '../../../schemas/wire/session.ts';
 import { until } from '../../system/testing/system.ts';

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { type Finding, findingMaker, orHealthy } from '../../../schemas/doctor.ts';
-import type { LeaseTiming } from '../../../schemas/limits.ts';
+import type { LeaseTiming } from '../../../schemas/lease-timing.ts';
 import type { DrbdReplica } from '../../../schemas/wire/replicas.ts';
 import { installCommand } from '../../system/index.ts';
 import type { DiagnosedOf, Diagnosis, DiagnosisContext } from '../diagnosis.ts';

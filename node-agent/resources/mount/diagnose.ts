@@ -2,7 +2,7 @@
 
 import { release } from 'node:os';
 import { type Finding, findingMaker, orHealthy } from '../../../schemas/doctor.ts';
-import type { LeaseTiming } from '../../../schemas/limits.ts';
+import type { LeaseTiming } from '../../../schemas/lease-timing.ts';
 import { shellWord } from '../../../schemas/phrases.ts';
 import {
   errnoOf,

@@ -1,5 +1,5 @@
 /** The cluster of a storm. Its last node runs the Debian package under systemd, which `leave` and the watchdog need. */
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import type { Host } from '../hosts/host.ts';
 import { Cluster, resources, VIP } from '../product/cluster.ts';
 import { freezeAgent, installServerNodes, SERVER_POLICY, startAgentAgain } from '../product/packaged-node.ts';

@@ -1,6 +1,6 @@
 /** The context of every fault: the cluster, the random generator, and the active faults, which can all be ended. */
 
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Document } from '../document.ts';
 import type { Host } from '../host.ts';

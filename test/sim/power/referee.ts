@@ -2,7 +2,7 @@
  * The referee for power fencing (F1–F5). It compares orders, `off` commands and proofs with its own record of the
  * messages that were delivered and the machines that have power. docs/internals/simulator.md states the bounds.
  */
-import { CLOCK_GRANULARITY_MS, CLOCK_RATE_ERROR } from '../../../schemas/limits.ts';
+import { CLOCK_GRANULARITY_MS, CLOCK_RATE_ERROR } from '../../../schemas/lease-timing.ts';
 import type { FenceOrder } from '../../../schemas/wire/power.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';

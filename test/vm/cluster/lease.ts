@@ -1,5 +1,5 @@
 /** The leases of the emulated machines, and the times that follow from them. */
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 
 const profile = process.env.HOLDFAST_VM_LEASE ?? 'wan';
 if (profile !== 'wan' && profile !== 'default')

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Config, NO_RULES } from '../../../schemas/document/config.ts';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { needDeclaration } from '../../../schemas/resources/conditions.ts';
 import { DEFAULT_POLICY } from '../../../schemas/resources/index.ts';
 import { REPORTS_NEEDS, RESTARTS_FEWEST, TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Config } from '../../../schemas/document/config.ts';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { ABSTAINS, DELAYS_ABSTENTION } from '../../../schemas/wire/capabilities.ts';
 import { violationsIn } from '../placement/testing/reasons.ts';
 import { config } from '../testing/cluster.ts';

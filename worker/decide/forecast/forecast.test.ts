@@ -1,7 +1,8 @@
 import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Simulation } from '../../../schemas/api/api.ts';
-import { LEASE_PROFILES, MAX_GROUPS, MAX_NODES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
+import { MAX_GROUPS, MAX_NODES } from '../../../schemas/limits.ts';
 import type { Release } from '../../../schemas/wire/report.ts';
 import { cpuMs } from '../../../test/cost.ts';
 import { beginForecast, type WhatIf } from '../index.ts';

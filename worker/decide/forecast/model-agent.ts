@@ -3,7 +3,8 @@
  * stop succeeds, in its last measured time or else in MOMENT_MS.
  */
 
-import { type LeaseTiming, PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
+import type { LeaseTiming } from '../../../schemas/lease-timing.ts';
+import { PROTOCOL_MAJOR, PROTOCOL_MINOR } from '../../../schemas/limits.ts';
 import { exclusiveKeyNames, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
 import { TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import type { LeaseVerdict, NodeConfig, Observation, Reply } from '../../../schemas/wire/reply.ts';

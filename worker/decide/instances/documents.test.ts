@@ -2,7 +2,7 @@
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import { leaseName } from '../model/group-names.ts';
 import { type ClusterWithAgents, ruled, SOON_MS, settledEverywhere } from '../testing/cluster-with-agents.ts';

@@ -9,7 +9,7 @@ import {
   LEASE_PROFILES,
   type LeaseTiming,
   renewalSlackMs,
-} from '../../../schemas/limits.ts';
+} from '../../../schemas/lease-timing.ts';
 import { isSlowToFence } from '../../../schemas/resources/index.ts';
 import { ADAPTS_LEASE } from '../../../schemas/wire/capabilities.ts';
 import { fencingProblem, hostResetOf } from '../../../schemas/wire/fencing.ts';

@@ -2,7 +2,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { parseDocument } from '../../../schemas/document/document.ts';
-import { AUTO_SHORTEN_AFTER_MS, AUTO_TIMINGS, renewalSlackMs } from '../../../schemas/limits.ts';
+import { AUTO_SHORTEN_AFTER_MS, AUTO_TIMINGS, renewalSlackMs } from '../../../schemas/lease-timing.ts';
 import { ADAPTS_LEASE } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { withNode, withVolatile } from '../model/records.ts';

@@ -1,6 +1,6 @@
 /** `lease: auto` lengthens the lease at once to the strictest demand, and shortens it one step at a time. */
 import type { AutoLeaseShown } from '../../../schemas/api/auto-lease.ts';
-import { AUTO_SHORTEN_AFTER_MS, AUTO_TIMINGS, LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { AUTO_SHORTEN_AFTER_MS, AUTO_TIMINGS, LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import { isEqual, iso, mapGroups, withDurable, withVolatile } from '../model/records.ts';

@@ -1,7 +1,8 @@
 /** C7: how a coordinator detects restored data, and what it does with owners that this data does not know of. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
+import { VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';

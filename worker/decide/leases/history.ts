@@ -6,7 +6,8 @@
 import type { StaleDataEvidence } from '../../../messages/events/cluster.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { foldSteps } from '../../../schemas/fold-steps.ts';
-import { INSTANCE_REPORT_TIMEOUT_MS, takeoverWaitMs } from '../../../schemas/limits.ts';
+import { takeoverWaitMs } from '../../../schemas/lease-timing.ts';
+import { INSTANCE_REPORT_TIMEOUT_MS } from '../../../schemas/limits.ts';
 import { RUNS_EVERYWHERE } from '../../../schemas/wire/capabilities.ts';
 import { compareSnapshots, isLaterSnapshot } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { HeldLease, Report } from '../../../schemas/wire/report.ts';

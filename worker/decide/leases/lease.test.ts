@@ -1,6 +1,6 @@
 import { deepEqual, equal, match, notEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES, takeoverWaitMs } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES, takeoverWaitMs } from '../../../schemas/lease-timing.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 

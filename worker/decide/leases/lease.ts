@@ -6,7 +6,7 @@
  */
 
 import type { Cause, Reason } from '../../../schemas/api/decisions.ts';
-import { LEASE_PROFILES, type LeaseTiming, takeoverWaitMs } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES, type LeaseTiming, takeoverWaitMs } from '../../../schemas/lease-timing.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { leaseName } from '../model/group-names.ts';

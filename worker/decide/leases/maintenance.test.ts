@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { reasonText } from '../../../messages/reasons.ts';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { statusOf, whyOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
 import type { CoordinatorEvent } from '../model/events.ts';

@@ -3,7 +3,7 @@ import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { outageWindowsText } from '../../../messages/outage.ts';
 import { parseDocument } from '../../../schemas/document/document.ts';
-import { customTiming } from '../../../schemas/limits.ts';
+import { customTiming } from '../../../schemas/lease-timing.ts';
 import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { drillFor } from '../operations/drill.ts';

@@ -1,5 +1,6 @@
 /** The two time windows that decide the effect of a node failure around a coordinator outage (A1, C3). */
-import { ABSTAIN_AFTER_MS, noticesOutageMs, VOTER_LOST_MS } from '../../../schemas/limits.ts';
+import { noticesOutageMs } from '../../../schemas/lease-timing.ts';
+import { ABSTAIN_AFTER_MS, VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { ABSTAINS, DELAYS_ABSTENTION } from '../../../schemas/wire/capabilities.ts';
 import { supports } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';

@@ -1,7 +1,8 @@
 /** O6: how long nobody is granted a group that was paused while its owner was cut off. */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { ABANDONED_MS, LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
+import { ABANDONED_MS } from '../../../schemas/limits.ts';
 import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/capabilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';

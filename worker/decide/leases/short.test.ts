@@ -1,7 +1,7 @@
 /** Leases below 1.5 s: which nodes get them, when they are refused, and the events when they become unsustainable. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { SHORT_LEASES } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';

@@ -4,7 +4,7 @@
  */
 import type { ProblemError } from '../../../schemas/api/api.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import { isShort, LEASE_PROFILES, type LeaseTiming } from '../../../schemas/limits.ts';
+import { isShort, LEASE_PROFILES, type LeaseTiming } from '../../../schemas/lease-timing.ts';
 import { ADAPTS_LEASE, SHORT_LEASES } from '../../../schemas/wire/capabilities.ts';
 import { fencingProblem, hostResetOf } from '../../../schemas/wire/fencing.ts';
 import { acceptsAgain } from '../model/conditions.ts';

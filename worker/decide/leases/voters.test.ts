@@ -1,6 +1,7 @@
 import { deepEqual, equal, match, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES, VOTER_LOST_MS } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
+import { VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import { statusOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
 import { withGroup, withLease } from '../model/records.ts';

@@ -9,7 +9,7 @@ import type { AutoLeaseCause } from '../../../schemas/api/auto-lease.ts';
 import type { Fenced } from '../../../schemas/api/power.ts';
 import type { Slot, SlotResult } from '../../../schemas/api/slot.ts';
 import type { Config } from '../../../schemas/document/config.ts';
-import type { LeaseTiming } from '../../../schemas/limits.ts';
+import type { LeaseTiming } from '../../../schemas/lease-timing.ts';
 import type { ExclusiveKeys } from '../../../schemas/resources/index.ts';
 import type { Fencing } from '../../../schemas/wire/fencing.ts';
 import type { PeerEndpoint } from '../../../schemas/wire/peer.ts';

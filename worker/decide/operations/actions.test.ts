@@ -1,6 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { LEASE_PROFILES, MAX_DETAIL_LENGTH } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
+import { MAX_DETAIL_LENGTH } from '../../../schemas/limits.ts';
 import { statusOf } from '../cluster-status.ts';
 import type { CoordinatorEvent, Outcome } from '../model/events.ts';
 import { config, TestCluster } from '../testing/cluster.ts';

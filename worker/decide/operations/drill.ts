@@ -8,7 +8,7 @@ import type { Operation } from '../../../schemas/api/api.ts';
 import type { Drilled, DrilledGroup } from '../../../schemas/api/drill.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { formatDuration, formatElapsed } from '../../../schemas/duration.ts';
-import { noticesOutageMs } from '../../../schemas/limits.ts';
+import { noticesOutageMs } from '../../../schemas/lease-timing.ts';
 import { namesText } from '../../../schemas/phrases.ts';
 import { ABSTAINS, DELAYS_ABSTENTION, DRILLS } from '../../../schemas/wire/capabilities.ts';
 import type { DrillOrder } from '../../../schemas/wire/drill.ts';

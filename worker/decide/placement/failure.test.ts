@@ -1,13 +1,7 @@
 import { deepEqual, equal, match, ok, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import {
-  FAILURE_WINDOW_MS,
-  LEASE_PROFILES,
-  RETRY_FIRST_MS,
-  RETRY_FORGET_MS,
-  RETRY_LAST_MS,
-  retryMs,
-} from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
+import { FAILURE_WINDOW_MS, RETRY_FIRST_MS, RETRY_FORGET_MS, RETRY_LAST_MS, retryMs } from '../../../schemas/limits.ts';
 import type { Release } from '../../../schemas/wire/report.ts';
 import { statusOf, whyOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';

@@ -2,7 +2,7 @@ import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { reasonText } from '../../../messages/reasons.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import type { CoordinatorEvent } from '../model/events.ts';
 import { releaseOrder } from '../reconcile/release.ts';
 import { config, TestCluster } from '../testing/cluster.ts';

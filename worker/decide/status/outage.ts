@@ -2,7 +2,7 @@
 
 import type { Outage } from '../../../schemas/api/api.ts';
 import { formatDuration } from '../../../schemas/duration.ts';
-import { noticesOutageMs } from '../../../schemas/limits.ts';
+import { noticesOutageMs } from '../../../schemas/lease-timing.ts';
 import { abstainingNodes } from '../leases/abstentions.ts';
 import { currentOwner, isSuperseded, timingOf } from '../leases/lease.ts';
 import { hasOwnerRestarted, isGone, isSilent, liveNode, lostSince, ownerReports } from '../leases/liveness.ts';

@@ -2,7 +2,7 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseDocument } from '../../../schemas/document/document.ts';
-import { LEASE_PROFILES } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { statusOf } from '../cluster-status.ts';
 import { TestCluster } from '../testing/cluster.ts';
 

@@ -1,6 +1,6 @@
 /** For tests: the coordinator's decisions about a small cluster. The tests say what each node reports. */
 import { type Config, NO_RULES } from '../../../schemas/document/config.ts';
-import { LEASE_PROFILES, type LeaseTiming } from '../../../schemas/limits.ts';
+import { LEASE_PROFILES, type LeaseTiming } from '../../../schemas/lease-timing.ts';
 import { declare } from '../../../schemas/resources/index.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';

@@ -4,7 +4,7 @@
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { paramsOf } from '../../../../messages/events/index.ts';
-import { LEASE_PROFILES, type LeaseProfile } from '../../../../schemas/limits.ts';
+import { LEASE_PROFILES, type LeaseProfile } from '../../../../schemas/lease-timing.ts';
 import {
   assertNeverTwo,
   assertNothingForgotten,

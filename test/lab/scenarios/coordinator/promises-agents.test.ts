@@ -5,7 +5,8 @@
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { join } from 'node:path';
-import { LEASE_PROFILES, PEER_PORT } from '../../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../../schemas/lease-timing.ts';
+import { PEER_PORT } from '../../../../schemas/limits.ts';
 import { type Cluster, monotonicMs, repoRoot, until, VIP } from '../../index.ts';
 import { nativeProgram } from '../../tools/native.ts';
 import { livesOnPromises, nobodyStarts, safe, served, stopsInTime, Watch, waitForForecast } from '../outage-steps.ts';

@@ -3,7 +3,7 @@
  * Covers: worker/cluster/storage worker/cluster/migrations cli/machine/serve node-agent/link/transport
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
-import { LEASE_PROFILES } from '../../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../../schemas/lease-timing.ts';
 import {
   assertNeverTwo,
   assertNothingForgotten,

@@ -4,7 +4,7 @@
  * Covers: worker/decide/leases/history worker/cluster/storage
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
-import { LEASE_PROFILES } from '../../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../../schemas/lease-timing.ts';
 import {
   assertNeverTwo,
   type Cluster,

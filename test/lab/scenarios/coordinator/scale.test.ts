@@ -4,7 +4,8 @@
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import { LEASE_PROFILES, MAX_NODES } from '../../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../../schemas/lease-timing.ts';
+import { MAX_NODES } from '../../../../schemas/limits.ts';
 import { assertNeverTwo, Cluster, everyEvent, labUnavailable, monotonicMs, until } from '../../index.ts';
 
 const skip = labUnavailable() ?? false;

@@ -5,7 +5,8 @@
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
-import { JOIN_TOKEN_DEFAULT_TTL_MS, LEASE_PROFILES } from '../../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../../schemas/lease-timing.ts';
+import { JOIN_TOKEN_DEFAULT_TTL_MS } from '../../../../schemas/limits.ts';
 import {
   assertNeverTwo,
   assertNothingForgotten,

@@ -5,7 +5,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { Failures, Simulation } from '../../../../schemas/api/api.ts';
-import { LEASE_PROFILES } from '../../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../../schemas/lease-timing.ts';
 import { Client, type Cluster, DeadlineError, monotonicMs, resources, until, VIP } from '../../index.ts';
 import { goesOnWithout, safe } from '../outage-steps.ts';
 import { backAndReady, clusterTest, lasting } from '../steps.ts';

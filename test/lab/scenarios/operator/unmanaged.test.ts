@@ -4,7 +4,7 @@
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { paramsOf } from '../../../../messages/events/index.ts';
-import { LEASE_PROFILES } from '../../../../schemas/limits.ts';
+import { LEASE_PROFILES } from '../../../../schemas/lease-timing.ts';
 import {
   Client,
   type Cluster,

@@ -8,7 +8,7 @@ import {
   newKeep,
 } from '../../../../node-agent/leases/keeper/keeper.ts';
 import { runningPromise } from '../../../../node-agent/leases/keeper/promises.ts';
-import type { LeaseTiming } from '../../../../schemas/limits.ts';
+import type { LeaseTiming } from '../../../../schemas/lease-timing.ts';
 import type { PeerAsk } from '../../../../schemas/wire/peer.ts';
 import type { Reply } from '../../../../schemas/wire/reply.ts';
 import { GROUP, Guard, OutOfOrder } from './guard.ts';

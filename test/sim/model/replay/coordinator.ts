@@ -3,7 +3,7 @@
  * the nodes present; here the model chooses them, and they are written into the state at each grant and change.
  */
 import { type Config, NO_RULES } from '../../../../schemas/document/config.ts';
-import type { LeaseTiming } from '../../../../schemas/limits.ts';
+import type { LeaseTiming } from '../../../../schemas/lease-timing.ts';
 import { DEFAULT_POLICY } from '../../../../schemas/resources/index.ts';
 import type { Reply } from '../../../../schemas/wire/reply.ts';
 import type { Report } from '../../../../schemas/wire/report.ts';

@@ -1,6 +1,6 @@
 /** The world of the replay: the coordinator, the agents, the messages in flight, the time and the faults. */
 import type { KeepEvent } from '../../../../node-agent/leases/keeper/keeper.ts';
-import { type LeaseTiming, takeoverWaitMs } from '../../../../schemas/limits.ts';
+import { type LeaseTiming, takeoverWaitMs } from '../../../../schemas/lease-timing.ts';
 import { type Refusal, ReplayCoordinator } from './coordinator.ts';
 import { OutOfOrder } from './guard.ts';
 import { CodeNode } from './node.ts';
