@@ -8,7 +8,7 @@ import { GUARD_LATENESS_MS, LEASE_PROFILES } from '../../schemas/lease-timing.ts
 import { declare } from '../../schemas/resources/index.ts';
 import { bootMs, Cgroups } from '../system/index.ts';
 import { isAlive, until } from '../system/testing/system.ts';
-import { EXIT_GUARD_LOST } from './loop.ts';
+import { EXIT_GUARD_LOST } from './exit.ts';
 import { CONFIG, setUpAgent } from './testing/loop.ts';
 import {
   firstReport,

@@ -18,13 +18,12 @@ import {
   nextDue,
   reportDue,
   shortestTiming,
-  shouldAbstain,
   untilSuccessor,
 } from '../leases/index.ts';
 import type { CoordinatorLocation } from '../link/index.ts';
-import { type Clock, type Timer, textOf } from '../system/index.ts';
+import type { Clock, Timer } from '../system/index.ts';
 import { type AdoptOptions, adoptGuardState } from './adopt.ts';
-import { groupsOutlivingGuard, replaceGuard, waitsForGuard } from './guard-replacement.ts';
+import { type AgentEnd, Exit, holdsNothing } from './exit.ts';
 import { ReplyLatency } from './latency.ts';
 import { localStatus } from './local-status.ts';
 import { type Guard, type Machine, type MachineOptions, thisMachine } from './machine.ts';
@@ -38,14 +37,6 @@ export interface LoopOptions extends MachineOptions {
   readonly version: string;
 }
 
-/** Why the agent exits, and with which code. */
-export interface AgentEnd {
-  readonly code: number;
-  readonly reason: string;
-}
-
-/** Exit code after the loss of the guard; the unit restarts the agent. */
-export const EXIT_GUARD_LOST = 70;
 /** A warning for each protection that the guard could not enable. */
 const WEAKNESSES: Readonly<Record<string, string>> = {
   'no-memory-lock': 'its memory is not locked, so it may be late on a machine that swaps (needs CAP_IPC_LOCK)',
@@ -53,8 +44,6 @@ const WEAKNESSES: Readonly<Record<string, string>> = {
   'no-oom-protection': 'the kernel may kill it when memory runs out (needs CAP_SYS_RESOURCE)',
 };
 
-/** How long the last report (releases, events) may take before the agent ends. */
-const LAST_REPORT_MS = 1_500;
 /** A reply normally takes a few milliseconds; an exiting agent does not wait for a slow one. */
 const LAST_RENEWAL_MS = 300;
 /** Minimum gap between reports, so that simultaneous changes of many groups are batched. */
@@ -71,6 +60,7 @@ export class AgentLoop {
   readonly #guard: Guard;
   readonly #parts: Parts;
   readonly #loop: Loop;
+  readonly #exit: Exit;
   /** An expired lease blocked the guard's upgrade. Once no lease is left, exit so that the next agent upgrades it. */
   #upgradeLater = false;
   #keep: KeepState;
@@ -89,11 +79,6 @@ export class AgentLoop {
   /** By group, the state that was logged last. */
   readonly #logged = new Map<string, string>();
   #hasExited = false;
-  #ending: AgentEnd | undefined;
-  /** Paused groups that keep running while the guard is being replaced. */
-  #awaitGuard: readonly string[] = [];
-  /** A report has announced that nothing runs here any more and that this agent is exiting. */
-  #retired = false;
   readonly #ended = Promise.withResolvers<AgentEnd>();
 
   private constructor(options: LoopOptions, machine: Machine, start: Start) {
@@ -111,11 +96,19 @@ export class AgentLoop {
       reconsider: (group) => this.#reconsiderFor(group),
       onSettled: (group) => {
         this.#reconsiderFor(group);
-        this.#endWhenDown();
+        this.#exit.leaveWhenDown();
       },
       exitIfRejoined: () => this.#exitIfRejoined(),
     };
     this.#parts = partsOf(options, machine, start, this.#loop);
+    this.#exit = new Exit({
+      parts: this.#parts,
+      loop: this.#loop,
+      machine,
+      log: options.log,
+      hasLeft: () => this.#hasExited,
+      leave: (end) => this.leave(end),
+    });
   }
 
   /**
@@ -169,7 +162,7 @@ export class AgentLoop {
       configured: groups.configured,
       clusterGroups: snapshot.groups,
       readiness: (lease: string) => (groups.get(lease) ?? groups.everywhere.get(lease)?.group)?.readiness,
-      isGuardLost: () => this.#ending?.code === EXIT_GUARD_LOST || guardIsDead(),
+      isGuardLost: () => this.#exit.isGuardLost || guardIsDead(),
     };
     return this.#machine.decisions.ownershipOf(facts, group, this.#clock.bootMs());
   }
@@ -224,7 +217,7 @@ export class AgentLoop {
     this.#decide({ type: 'leaving' });
     // if this report goes unanswered, owners may soon need this node to abstain
     this.#decide({ type: 'report-now' });
-    await this.#abstain();
+    await this.#exit.abstain();
     this.#keep = untilSuccessor(this.#keep);
     const fullMs = this.#clock.bootMs() + this.#keep.timing.leaseMs - 2 * CLOCK_GRANULARITY_MS;
     const untilMs = this.#clock.bootMs() + LAST_RENEWAL_MS;
@@ -240,19 +233,6 @@ export class AgentLoop {
     if (!this.#hasExited) this.leave();
   }
 
-  /** A1: waits for the next request of each owner that has lost the coordinator, so as to abstain before exiting. */
-  async #abstain(): Promise<void> {
-    // an owner asks when a renewal and its repetition are unanswered; after this time its lease is lost
-    const { leaseMs, stopMs } = this.#keep.timing;
-    const untilMs = this.#clock.bootMs() + leaseMs - stopMs;
-    const isAwaited = () => shouldAbstain(this.#keep, this.#clock.bootMs());
-    while (!this.#hasExited && isAwaited() && this.#clock.bootMs() < untilMs)
-      await this.#clock.sleep(CLOCK_GRANULARITY_MS);
-    await this.#parts.effects.answered();
-    // a socket that is closed in the same turn sends nothing
-    await this.#clock.sleep(CLOCK_GRANULARITY_MS);
-  }
-
   /** The systemd units that run here without a lease, and keep running if no agent follows this one. */
   get unitsEverywhere(): ReadonlySet<string> {
     return unitsOf(this.#parts.groups.everywhere.inForce);
@@ -264,20 +244,8 @@ export class AgentLoop {
     if (reason !== undefined && !this.#hasExited) this.leave({ code: 0, reason });
   }
 
-  /**
-   * Has the coordinator hand over all groups in dependency order, then exits for good. Only the unit's TimeoutStopSec=
-   * bounds this; the guard fences any remaining group when its lease expires.
-   * @param reason what is happening to the host, for the log.
-   */
   handOver(reason: string): void {
-    if (this.#hasExited || this.#ending !== undefined) return;
-    this.#options.log.info(`${reason}: handing over all groups`);
-    this.#ending = { code: 0, reason: `${reason}, and this node holds no more leases` };
-    // systemd stops the units after this agent; if only Holdfast is being removed, they keep running
-    this.#parts.groups.everywhere.end();
-    this.#decide({ type: 'shutdown' });
-    this.#reconsider();
-    if (this.#holdsNothing()) this.#endWhenDown();
+    this.#exit.handOver(reason);
   }
 
   async #begin(known: Pick<AdoptOptions, 'found' | 'config' | 'everywhere' | 'adopted'>): Promise<void> {
@@ -292,7 +260,7 @@ export class AgentLoop {
     await adoptGuardState({ ...known, machine: this.#machine, parts: this.#parts, loop: this.#loop, log });
     this.#begun = true;
     // renewals do not wait for the remaining startup
-    if (!this.#holdsNothing()) this.#tick();
+    if (!holdsNothing(this.#keep)) this.#tick();
     await snapshot.load();
     await lan.start();
     following.start();
@@ -308,59 +276,11 @@ export class AgentLoop {
   }
 
   onGuardLost(reason: string): void {
-    if (this.#ending?.code === EXIT_GUARD_LOST) return;
-    const paused =
-      this.#ending === undefined && this.#begun ? groupsOutlivingGuard(this.#keep, this.#clock.bootMs()) : [];
-    const next =
-      paused.length === 0
-        ? 'everything is stopped, the agent restarts as a new incarnation'
-        : 'paused groups keep running under a new guard, and all others are stopped';
-    this.#options.log.warn(`the guard is lost (${reason}): ${next}`, { event: 'agent.guard-lost' });
-    this.#parts.journal.add({ kind: 'agent.guard-lost', severity: 'error', detail: `${reason}; ${next}` });
-    const ending = { code: EXIT_GUARD_LOST, reason: 'the guard was lost' };
-    this.#ending = ending;
-    this.#awaitGuard = paused;
-    // stop claiming: a group that cannot be guarded must not be granted
-    this.#reconsider();
-    this.#stopUnguarded();
-    if (paused.length === 0) return;
-    replaceGuard({ paused, keep: () => this.#keep, machine: this.#machine, parts: this.#parts }).then(
-      () => this.leave(ending),
-      (error: unknown) => {
-        const detail = `no new guard (${textOf(error)}): the paused groups are stopped as well`;
-        this.#options.log.warn(detail, { event: 'agent.guard-lost' });
-        this.#parts.journal.add({ kind: 'agent.guard-lost', severity: 'error', detail });
-        this.#awaitGuard = [];
-        this.#stopUnguarded();
-      },
-    );
-  }
-
-  #stopUnguarded(): void {
-    for (const group of Object.keys(this.#keep.leases))
-      this.#decide({ type: 'unprotected', group, why: 'the guard was lost' }); // mutant: guard-lost
-    this.#endWhenDown();
-  }
-
-  /** Lets an ending agent exit once all groups are down and that is reported. */
-  #endWhenDown(): void {
-    const ending = this.#ending;
-    if (ending === undefined || this.#awaitGuard.length > 0) return;
-    const finish = () => void this.#abstain().then(() => this.leave(ending));
-    // everywhere groups stop last: leased groups may depend on them
-    if (ending.code !== EXIT_GUARD_LOST && this.#holdsNothing()) this.#parts.groups.everywhere.stopOwn();
-    const isStopped = this.#isAllStopped();
-    if (isStopped && this.#retired && this.#isAllReported()) {
-      finish();
-      return;
-    }
-    // the wait is bounded once the guard is lost or nothing runs any more
-    if (isStopped || ending.code === EXIT_GUARD_LOST)
-      this.#clock.setTimeout(finish, LAST_REPORT_MS + this.#keep.timing.stopMs).unref();
+    this.#exit.onGuardLost(reason, this.#begun);
   }
 
   #decide(event: KeepEvent): void {
-    if (this.#hasExited || (this.#awaitGuard.length > 0 && waitsForGuard(this.#awaitGuard, event))) return;
+    if (this.#hasExited || this.#exit.waitsForGuard(event)) return;
     const outcome = this.#machine.decisions.keep(this.#keep, event, this.#clock.bootMs());
     this.#keep = outcome.state;
     this.#parts.tasks.advance();
@@ -424,8 +344,7 @@ export class AgentLoop {
     const nowMs = this.#clock.bootMs();
     const id = this.#machine.newId();
     const attempt = attemptOf(this.#keep, nowMs);
-    const retiring = this.#ending !== undefined && this.#isAllStopped(); // mutant: one-incarnation/retiring
-    this.#retired ||= retiring;
+    const retiring = this.#exit.announceRetirement();
     const contents = {
       ...reportContents(this.#parts, this.#keep, id, this.#latency, this.#startMs),
       ...(retiring && { retiring }),
@@ -462,22 +381,9 @@ export class AgentLoop {
       this.#decide({ type: 'report-now' });
     this.#parts.drbd.answered(reply, request?.number);
     if (this.#parts.journal.pending > 0 && reply.problem === undefined) this.#decide({ type: 'report-now' });
-    if (this.#ending !== undefined) this.#endWhenDown();
-    else if (this.#upgradeLater && reply.problem === undefined && this.#holdsNothing() && this.#isAllReported())
+    if (this.#exit.hasBegun) this.#exit.leaveWhenDown();
+    else if (this.#upgradeLater && reply.problem === undefined && holdsNothing(this.#keep) && this.#exit.isAllReported)
       this.leave({ code: 0, reason: 'this node holds no more leases, so the next agent can replace the guard' });
-  }
-
-  #isAllReported(): boolean {
-    return Object.keys(this.#keep.releases).length === 0 && this.#parts.journal.pending === 0;
-  }
-
-  /** True if this agent has nothing left to stop before it exits. */
-  #isAllStopped(): boolean {
-    return this.#holdsNothing() && (this.#ending?.code === EXIT_GUARD_LOST || this.#parts.groups.everywhere.isOwnDown);
-  }
-
-  #holdsNothing(): boolean {
-    return Object.keys(this.#keep.leases).length === 0;
   }
 
   #onResourceEvent(group: string, event: ResourceEvent): void {
@@ -491,7 +397,7 @@ export class AgentLoop {
 
   #onGroupChange(name: string): void {
     const { groups } = this.#parts;
-    if (this.#ending !== undefined && groups.everywhere.has(name)) this.#endWhenDown();
+    if (this.#exit.hasBegun && groups.everywhere.has(name)) this.#exit.leaveWhenDown();
     const group = this.#keep.leases[name] === undefined ? groups.everywhere.get(name) : groups.get(name);
     if (group === undefined) {
       if (groups.everywhere.mustReportGone(name)) this.#decide({ type: 'report-now' });
@@ -526,7 +432,7 @@ export class AgentLoop {
     if (this.#hasExited) return;
     const { groups, fencing, reporting } = this.#parts;
     // mutant: guard-lost/claims
-    const claimable = this.#ending === undefined ? groups.claimable(fencing) : new Set<string>();
+    const claimable = this.#exit.hasBegun ? new Set<string>() : groups.claimable(fencing);
     this.#decide({ type: 'claimable', groups: claimable });
     if (
       !reporting.isKnown('refusals', groups.refusals.toReport) ||

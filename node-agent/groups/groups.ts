@@ -13,7 +13,7 @@ import type { Disk, Found, HeldKeys, MissingResources, OrphanReport } from '../.
 import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks.ts';
 import { type LeaseEnd, leaseEndOf, type NodeFencing, type OrphanTolerance } from '../leases/index.ts';
 import type { KeptGroup } from '../state/index.ts';
-import { type Clock, type Timer, textOf } from '../system/index.ts';
+import type { Clock } from '../system/index.ts';
 import { Blockers } from './blockers.ts';
 import { ConfigQueue } from './config-queue.ts';
 import type { GroupsDeps } from './deps.ts';
@@ -22,17 +22,17 @@ import type { Frozen } from './drbd-thaw.ts';
 import { Everywhere } from './everywhere/everywhere.ts';
 import { Group } from './group.ts';
 import { IdleProbes } from './idle-probe.ts';
-import { type GroupPlan, unitsOf } from './plan.ts';
+import type { GroupPlan } from './plan.ts';
 import { Planner } from './planner.ts';
 import { Refusals } from './refusals.ts';
 import { type Moves, Regroup } from './regroup.ts';
+import { Review } from './review.ts';
 import type { GiveUp } from './runner/runner.ts';
 import { SavedConfig } from './saved-config.ts';
 import type { Planned } from './slots.ts';
 
 /** Total characters of the reasons for orphans, which must fit into one report beside the leases. */
 const MAX_ORPHAN_REASONS = 6_000;
-const REVIEW_MS = 10_000;
 
 export class Groups {
   readonly #deps: GroupsDeps;
@@ -58,7 +58,7 @@ export class Groups {
   readonly #queue: ConfigQueue;
   /** Groups that resume once the newest configuration is in force, with their epochs. */
   readonly #resuming = new Map<string, number | undefined>();
-  #reviewTimer: Timer | undefined;
+  readonly #review: Review;
   readonly #regroup: Regroup;
   readonly #endWatch: () => void;
 
@@ -98,6 +98,17 @@ export class Groups {
       isInForce: () => this.#queue.inForce !== undefined && this.#queue.isUpToDate,
       notice: (groups) => policy.notice(groups),
       blockers: this.#blockers,
+    });
+    this.#review = new Review({
+      machine,
+      log,
+      queue: this.#queue,
+      planner: this.#planner,
+      refusals: this.refusals,
+      config: () => this.#config,
+      everywhere: () => this.everywhere.inForce,
+      replan: (group, plan, config) => this.#replan(group, plan, this.#revisionOf(config)),
+      onChange: () => deps.onReconsider(),
     });
     this.#regroup = new Regroup({
       ...deps,
@@ -270,7 +281,7 @@ export class Groups {
   dispose(): void {
     this.#endWatch();
     this.#queue.cancelRetry();
-    this.#clock.clear(this.#reviewTimer);
+    this.#review.cancel();
     this.#regroup.dispose();
     this.#disks.dispose();
     this.#blockers.end();
@@ -367,38 +378,7 @@ export class Groups {
     this.#regroup.endLater(moves);
     this.#dropRemoved(new Set(plans.keys()));
     this.#queue.cancelRetry();
-    await this.#scheduleReview(config);
-  }
-
-  /** Returns stopped units that no group names to systemd. A review follows while such a unit or a refusal remains. */
-  async #scheduleReview(config: NodeConfig): Promise<void> {
-    const { machine, log } = this.#deps;
-    this.#clock.clear(this.#reviewTimer);
-    const named = unitsOf([...config.groups, ...this.everywhere.inForce]);
-    const allReleased = await machine.releaseUnits(named).catch((error: unknown) => {
-      log.warn(`units that are no longer configured could not be released: ${textOf(error)}`);
-      return false;
-    });
-    if (allReleased && config.groups.every(({ name }) => this.refusals.of(name).length === 0)) return;
-    const enqueue = () => this.#queue.run(() => this.#review(config), 'refusals could not be reviewed');
-    this.#reviewTimer = this.#clock.setTimeout(enqueue, REVIEW_MS).unref();
-  }
-
-  /** Plans refused groups again: the cause, such as a missing agent or an enabled unit, may have been fixed. */
-  async #review(config: NodeConfig): Promise<void> {
-    if (config !== this.#config) return;
-    const refused = config.groups.filter(({ name }) => this.refusals.of(name).length > 0);
-    const plans = refused.length === 0 ? undefined : await this.#planner.plan(refused);
-    let changed = false;
-    for (const group of refused) {
-      const plan = plans?.get(group.name);
-      if (plan === undefined || JSON.stringify(plan.refusals) === JSON.stringify(this.refusals.of(group.name)))
-        continue;
-      changed = true;
-      await this.#replan(group, plan, this.#revisionOf(config));
-    }
-    if (changed) this.#deps.onReconsider();
-    await this.#scheduleReview(config);
+    await this.#review.schedule(config);
   }
 
   async #replan(declared: NodeGroup, plan: GroupPlan, revision: number): Promise<void> {

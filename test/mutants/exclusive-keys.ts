@@ -55,7 +55,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     edit: set('value', 'true'),
     why: 'a node restarts a resource that it has released, and that another node now runs',
     check: [
-      'node-agent/leases/keeper/reports.test.ts',
+      'node-agent/leases/keeper/timing-change.test.ts',
       'an older configuration in an overtaken reply is not applied again (C8)',
     ],
   },
@@ -66,7 +66,7 @@ export const EXCLUSIVE_KEYS: readonly Mutant[] = [
     edit: set('value', 'state.claimable'),
     why: 'a node reports the new revision, but starts the resources of the old one',
     check: [
-      'node-agent/leases/keeper/reports.test.ts',
+      'node-agent/leases/keeper/timing-change.test.ts',
       'nothing is claimed before a new configuration is in force (C8)',
     ],
   },

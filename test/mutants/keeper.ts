@@ -4,6 +4,7 @@ import { force, keep, remove, set } from './source/edits.ts';
 
 const TEST = 'node-agent/leases/keeper/keeper.test.ts';
 const REPORTS = 'node-agent/leases/keeper/reports.test.ts';
+const TIMING = 'node-agent/leases/keeper/timing-change.test.ts';
 const PROMISES = 'node-agent/leases/keeper/promises.test.ts';
 const GUARDS = 'node-agent/leases/keeper/guards.test.ts';
 
@@ -289,7 +290,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'the reported lease shrinks only as fast as the earlier deadlines expire',
     edit: keep('value', 'argument 1'),
     why: 'the coordinator’s wait ends before the guard’s deadline',
-    check: [REPORTS, 'a shorter lease is not reported before the guard’s old deadline, which cannot be shortened'],
+    check: [TIMING, 'a shorter lease is not reported before the guard’s old deadline, which cannot be shortened'],
   },
   {
     name: 'lease-length/asked',
@@ -297,7 +298,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'a reply gives no longer a lease than its request named',
     edit: keep('value', 'argument 2'),
     why: 'an owner uses a longer lease than it has reported to the coordinator',
-    check: [REPORTS, 'a longer lease counts from requests that named it, not from those in flight'],
+    check: [TIMING, 'a longer lease counts from requests that named it, not from those in flight'],
   },
   {
     name: 'lease-length/under-way',
@@ -305,7 +306,7 @@ export const KEEPER: readonly Mutant[] = [
     guard: 'a reply gives no longer a lease than the current timing allows',
     edit: keep('value', 'argument 1'),
     why: 'a late reply gives a longer lease than the owner has reported since',
-    check: [REPORTS, 'a shorter lease also applies to requests in flight'],
+    check: [TIMING, 'a shorter lease also applies to requests in flight'],
   },
   {
     name: 'guard-keeps-voters',

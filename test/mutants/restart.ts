@@ -142,7 +142,7 @@ export const RESTART: readonly Mutant[] = [
     name: 'guard-lost/claims',
     rule: 'O4, P3',
     guard: 'nothing is claimed any more without a guard',
-    edit: keep('value', 'then'),
+    edit: keep('value', 'else'),
     why: 'a node is granted a group that it cannot protect',
     check: [RESTART_TEST, 'while the node holds no lease ends its claims'],
   },
