@@ -6,8 +6,8 @@ import { Cluster } from './cluster.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
 import { COORDINATOR } from './network.ts';
 
-function running({ sleeps = false, hasWatchdog = false } = {}) {
-  const cluster = new Cluster({ seed: 2, plain: true, autoLease: true, sleeps });
+function running({ hasWatchdog = false, ...options } = {}) {
+  const cluster = new Cluster({ seed: 2, plain: true, autoLease: true, sleeps: false, ...options });
   const { hosts, world } = cluster;
   for (const host of hosts) Object.assign(host, { hasWatchdog }).powerOn();
   world.run(20_000);
@@ -143,6 +143,31 @@ test('data from before a lengthening grants nothing under the longer lease', () 
     pass(20_000);
     ok(coordinator.state.durable.restored !== null);
   }));
+
+for (const grant of ['first', 'repeated'])
+  test(`data from before a lengthening grants nothing if the longer lease begins with a ${grant} grant`, () =>
+    outsideOfMicrotasks(() => {
+      const db = (on) => ({ on, resources: [{ vip: '192.0.2.10/24' }] });
+      const document = (kind) => ({ ...kind.document(), groups: { db: db(kind.hosts) } });
+      const { cluster, pass } = running({ seed: 5, document });
+      const { world, coordinator, lan, wan, hosts } = cluster;
+      const copiedAt = world.now;
+      // no other node learns of the successor's epoch
+      for (const from of hosts) for (const to of hosts) lan.cut(from.name, to.name);
+      cluster.ownerOf('db').powerOff();
+      if (grant === 'first') ok(coordinator.act({ type: 'pause', group: 'db', forMs: 35_000, reason: 'test' }));
+      wan.impairments.latencyMs = 1_500;
+      for (let ms = 0; ms < 60_000 && cluster.ownerOf('db') === undefined; ms += 100) pass(100);
+      const successor = cluster.ownerOf('db');
+      equal(successor.agent.keep.timing.leaseMs, 15_000);
+      wan.clear();
+      pass(6_000);
+      wan.cut(successor.name, COORDINATOR);
+      coordinator.restore(world.now - copiedAt);
+      // the referee throws if two hosts run a group
+      pass(20_000);
+      ok(coordinator.state.durable.restored !== null);
+    }));
 
 for (const first of ['timers', 'reports'])
   test(`a stall of the coordinator that \`default\` would outlast loses no node, ${first} first`, () =>

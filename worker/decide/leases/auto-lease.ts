@@ -70,7 +70,8 @@ export function resumeAutoLease(state: ClusterState): ClusterState {
 
 /**
  * C7: raises the generation when an owner first counts by a lease above `default`. A coordinator with older data would
- * wait less long, and no later revision reveals that.
+ * wait less long. No later revision reveals that, and only the owner may know the epoch of a new grant.
+ * @param beforeMs the recorded length of this epoch's lease; 0 for a new epoch.
  */
 export function withCountedLease(state: ClusterState, beforeMs: number, leaseMs: number): ClusterState {
   const { config, generation } = state.durable;

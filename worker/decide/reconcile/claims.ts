@@ -4,6 +4,7 @@ import { reasonText } from '../../../messages/reasons.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Grant } from '../../../schemas/wire/reply.ts';
 import type { Claim, Report } from '../../../schemas/wire/report.ts';
+import { withCountedLease } from '../leases/auto-lease.ts';
 import { lastHeldAt, leaseAvailability, nextEpoch, timingOf } from '../leases/lease.ts';
 import { hostOfLease } from '../leases/power-off.ts';
 import { baseAfter, firstVoters, newestVoters } from '../leases/voters.ts';
@@ -42,7 +43,8 @@ export function onClaim(
     const { lease } = group;
     const leaseMs = Math.max(lease.leaseMs, report.leaseMs);
     const same = lease.suspectSince === null && lease.leaseMs === leaseMs && lease.expired !== true;
-    const state = same ? renewed : withLease(renewed, group, { suspectSince: null, leaseMs, expired: false });
+    const counted = withCountedLease(renewed, lease.leaseMs, leaseMs);
+    const state = same ? renewed : withLease(counted, group, { suspectSince: null, leaseMs, expired: false });
     return { state, effects: [], grant: grantOf(lease, group.name) };
   }
 
@@ -75,7 +77,8 @@ export function onClaim(
       ? {}
       : { before: { owner: lease.owner, how: cause === 'released' && lease.forced === true ? 'forced' : cause } }),
   };
-  const leased = withGroup(before, { ...group, lease: granted, run: null, halt: null });
+  const counted = withCountedLease(before, 0, granted.leaseMs);
+  const leased = withGroup(counted, { ...group, lease: granted, run: null, halt: null });
   const next = withRenewals(leased, [{ group: group.name }], now);
   const candidates = successors(before, group, now);
   const mine = candidates.find((candidate) => candidate.node === report.node);
