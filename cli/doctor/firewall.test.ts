@@ -97,6 +97,12 @@ const IF_OTHER_NODES = /^unless .*: firewall-cmd --zone=public --add-port=8443\/
 for (const [name, all, expected] of [
   ['closed', zones(''), [/^warning .*is closed in firewalld’s zone public: /, /^firewall-cmd --zone=public/]],
   ['open in the zone of the interface', zones('  ports: 8443/tcp', PODMAN), [/^ok .*zone public/]],
+  ['open for its address family', zones(rich('port port="8443" protocol="tcp" accept')), [/^ok .*zone public/]],
+  [
+    'open only for another address family',
+    zones(rich('port port="8443" protocol="tcp" accept').replace('ipv4', 'ipv6')),
+    [/^warning .*is closed in firewalld’s zone public: /, /^firewall-cmd --zone=public/],
+  ],
   [
     'open only in a zone that has sources',
     zones('', PODMAN),

@@ -153,9 +153,18 @@ function openingOfRule(rule: string): Opening {
   };
 }
 
+/** False if the listener is bound to an address of another family. `[::]` also accepts IPv4. */
+function listensOn({ host }: Listener, family: string): boolean {
+  return host === '[::]' || !ipaddr.isValid(bare(host)) || ipaddr.parse(bare(host)).kind() === family;
+}
+
 /** An opening for a source never admits a client whose address is unknown. */
-function admits({ family, source, isInverted = false }: Opening, client: string | undefined): boolean {
-  if (client === undefined) return source === undefined;
+function admits(
+  { family, source, isInverted = false }: Opening,
+  client: string | undefined,
+  listener: Listener,
+): boolean {
+  if (client === undefined) return source === undefined && (family === undefined || listensOn(listener, family));
   if (family !== undefined && family !== ipaddr.parse(client).kind()) return false;
   return source === undefined || (isNetwork(source) && covers(source, client) !== isInverted);
 }
@@ -207,7 +216,9 @@ export function firewallFindings(facts: FirewallFacts | undefined): Finding[] {
     const permanently = `firewall-cmd --permanent ${add}`;
     const blockedIn = (all: Sections) => {
       const openings = openingsOf(all.get(zone), facts);
-      return ingress.map(({ source }) => source).filter((client) => !openings.some((one) => admits(one, client)));
+      return ingress
+        .map(({ source }) => source)
+        .filter((client) => !openings.some((one) => admits(one, client, listener)));
     };
     const blocked = blockedIn(zones);
     if (blocked.length === 0)
