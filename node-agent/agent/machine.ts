@@ -31,6 +31,7 @@ import {
   Cgroups,
   type Clock,
   type Log,
+  ownCpuMs,
   systemClock,
   watchdogFlaw,
   watchdogHolder,
@@ -119,10 +120,7 @@ export function thisMachine(options: MachineOptions): Machine {
     cgroups,
     decisions,
     newId: randomUUID,
-    cpuMs() {
-      const { user, system } = process.cpuUsage();
-      return Math.round((user + system) / 1_000);
-    },
+    cpuMs: ownCpuMs,
     saveHistory: (history) => updateNodeFile(stateDir, { history }),
     joinedSince: () => joinedSince(stateDir, options.identity),
     peerKey: () => loadPeerKey(stateDir),

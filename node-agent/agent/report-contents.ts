@@ -49,7 +49,11 @@ export function reportContents(parts: Parts, keep: KeepState, id: string, latenc
     machine,
     coordinatorAddress,
     answersMs: latency.medianMs,
-    delays: recent && { ...recent, startMs, writeMs: parts.seen.measureWriteMs(keep) },
+    delays: recent && {
+      ...recent,
+      startMs: Math.round(startMs + groups.planningMs),
+      writeMs: parts.seen.measureWriteMs(keep),
+    },
     renewMs: keep.timing.renewMs,
   };
   return {

@@ -155,6 +155,11 @@ export class Groups {
     return this.#config?.groups ?? [];
   }
 
+  /** The processor time that a restarted agent needs to plan them. */
+  get planningMs(): number {
+    return this.#planner.cost.totalMs;
+  }
+
   /** The replicas of every group that may run here. */
   replicas(): DrbdReplica[] {
     return this.all().flatMap((group) => group.replicas);

@@ -18,6 +18,7 @@ import {
   type Clock,
   type Log,
   Systemd,
+  totalCpuMs,
   watchForFile,
   whyUnwritable,
   withLogFields,
@@ -42,6 +43,8 @@ export interface GroupMachine {
   /** The runner. The simulator wraps it to observe its decisions. */
   readonly run: typeof run;
   readonly clock: Clock;
+  /** The processor time of this process and its exited children. */
+  totalCpuMs(): number;
   readonly files: Pick<StateFile, 'saveConfig' | 'saveEverywhere'>;
   /** Undefined if cgroups are unavailable to this process. */
   readonly cgroups: Cgroups | undefined;
@@ -91,6 +94,7 @@ export function groupMachine(options: GroupMachineOptions): GroupMachine {
   return {
     run,
     clock,
+    totalCpuMs,
     files,
     cgroups,
     policy: (onStateNotWritable) => new PolicyKeeper({ stateDir, addresses, log, onStateNotWritable }),

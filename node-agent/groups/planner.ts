@@ -9,6 +9,7 @@ import type { GroupsDeps } from './deps.ts';
 import type { PlannedCheck } from './health-check.ts';
 import type { GroupContext, GroupMachine } from './machine.ts';
 import { type GroupPlan, isSourceIn, mayBeProvided, planGroup } from './plan.ts';
+import { PlanningCost } from './planning-cost.ts';
 import { type PreflightDeps, runPreflight } from './preflight.ts';
 
 /** The group name under which a preflight reads OCF metadata. No real group can have this name. */
@@ -23,9 +24,11 @@ export interface PlannerOptions
 
 export class Planner {
   readonly #options: PlannerOptions;
+  readonly cost: PlanningCost;
 
   constructor(options: PlannerOptions) {
     this.#options = options;
+    this.cost = new PlanningCost(options.machine);
   }
 
   /** Reloads the policy first. */
@@ -39,12 +42,13 @@ export class Planner {
     if (config !== undefined) needs.follow(config, policy ?? problem ?? 'the policy of this node cannot be read');
     for (const declared of groups) {
       const context = this.#contextOf(declared.name, declared.everywhere);
-      const create = (one: ResourceDeclaration) => machine.create(one, context);
+      const create = (one: ResourceDeclaration) => this.cost.measure(one, () => machine.create(one, context));
       const environment = () => groupEnvironment(context.scripts);
       const follow: PlannedCheck['follow'] = (check, onVerdict, onProbe) =>
         followCondition(check, { ...deps, environment }, onVerdict, onProbe);
       plans.set(declared.name, await planGroup(declared, policy, problem, { cgroups, create, follow }));
     }
+    this.cost.update(this.#groups());
     return plans;
   }
 

@@ -27,6 +27,7 @@ export {
   noCgroups,
 } from './cgroup.ts';
 export { bootMs } from './clock.ts';
+export { CPU_TICK_MS, ownCpuMs, totalCpuMs } from './cpu-time.ts';
 export { DbusError } from './dbus.ts';
 export { diskIds } from './disk-identity.ts';
 export { type Family, familyOf, installCommand, packageCommand } from './distribution.ts';

@@ -220,7 +220,7 @@ const delaysSchema = z.object({
   /** The median and the maximum of its last round trips, from when a report was due until its reply. */
   usualMs: durationMs,
   longestMs: durationMs,
-  /** The processor time of the agent's start. */
+  /** The processor time of the agent's start, and of planning its groups. */
   startMs: durationMs,
   /** The fastest of its last durable writes; 0 until there are enough. */
   writeMs: durationMs,

@@ -170,7 +170,7 @@ for (const grant of ['first', 'repeated'])
     }));
 
 for (const first of ['timers', 'reports'])
-  test(`a stall of the coordinator that \`default\` would outlast loses no node, ${first} first`, () =>
+  test(`a stall of the coordinator for 2 s loses no node, ${first} first`, () =>
     outsideOfMicrotasks(() => {
       const { cluster, stopped, leasesMs, pass } = running();
       cluster.coordinator.stall();

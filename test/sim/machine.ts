@@ -127,6 +127,7 @@ function groupMachineOf(agent: Agent, files: StateFile): GroupMachine {
       prober: (condition) => () => process.answer(() => (isMet(host, condition) ? PASSED : fail('it fails'))),
     },
     nodeBlocker: () => process.answer(() => (host.troubles.diskFails ? 'the disk is full' : undefined)),
+    totalCpuMs: () => 0,
     releaseUnits: async () => true,
     create: async (declared, group) => resourceOf(agent, declared, group),
     alternatives: async () => undefined,

@@ -118,6 +118,7 @@ export class TestNode {
       machine: {
         run,
         clock: this.clock,
+        totalCpuMs: () => 0,
         probes: {},
         nodeBlocker: async () => undefined,
         releaseUnits: async () => true,

@@ -41,6 +41,8 @@ export interface Layout {
   readonly suffix?: string;
   /** Default: 8s, which outlasts the stalls of a busy machine. */
   readonly ttl?: string;
+  /** Replaces `ttl`. */
+  readonly lease?: 'auto';
 }
 
 const addressOf = (port: number) => `192.0.2.${port - 8060}`;
@@ -83,7 +85,7 @@ export class Stage {
       const resources = [...(layout.below?.(workload) ?? []), own, ...address];
       return [this.groupOf(workload), { on: [this.owner.name, this.standby.name], resources }];
     });
-    const lease = { ttl: layout.ttl ?? '8s', renew: '1s' };
+    const lease = layout.lease ?? { ttl: layout.ttl ?? '8s', renew: '1s' };
     const document = { cluster: 'lab', nodes: HOSTS, lease, groups: Object.fromEntries(groups) };
     await this.cluster.product.apply(JSON.stringify(document));
   }
