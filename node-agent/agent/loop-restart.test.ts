@@ -37,6 +37,7 @@ describe('P3: an agent that starts', () => {
     await start();
     const report = await reports(coordinator, 'it is renewed', (one) => one.leases.length > 0);
     deepEqual([report.incarnation, report.leases[0]?.epoch, report.leases[0]?.voters], ['alice-7', 4, 2]);
+    equal(report.endpoint, undefined, 'the renewal precedes the bind, and must not withdraw the peer endpoint');
   });
 
   it('reports a group as unverified if it may not probe its resources', async (t) => {

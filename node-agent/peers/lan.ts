@@ -41,6 +41,7 @@ export class Lan {
   #isSaving = false;
   /** The last version that could not be saved. */
   #unsaved: string | undefined;
+  #hasStarted = false;
   #listens = false;
   /** When the socket was bound; until then, when this agent started. */
   #listensSinceMs: number;
@@ -69,6 +70,7 @@ export class Lan {
     const saved = await this.#options.files.peers();
     if (saved !== undefined) this.#use(saved);
     await this.#listen(undefined);
+    this.#hasStarted = true;
   }
 
   /** @param before the previous error, which is not logged again. */
@@ -100,9 +102,12 @@ export class Lan {
     return (this.#known?.list ?? []).map(({ node }) => node);
   }
 
-  /** Where peers reach this node; null while it does not listen. */
-  endpoint(): PeerEndpoint | null {
-    if (!this.#listens) return null;
+  /**
+   * Where peers reach this node; null if it cannot listen. Undefined before the first attempt, because null would remove
+   * a restarting node from its peers' lists.
+   */
+  endpoint(): PeerEndpoint | null | undefined {
+    if (!this.#listens) return this.#hasStarted ? null : undefined;
     if (this.#clock.bootMs() < this.#refreshedAtMs + ADDRESSES_MS) return this.#endpoint;
     this.#refreshedAtMs = this.#clock.bootMs();
     this.#endpoint = this.#peers.endpoint(this.#options.virtualAddresses());
