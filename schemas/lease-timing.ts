@@ -183,7 +183,11 @@ export const AUTO_SHORTEN_AFTER_MS = 5 * 60_000;
 /** With more resources than this on a node, `lease: auto` keeps the stop budget of `default`. */
 export const AUTO_MAX_RESOURCES = 32;
 /** `RestartSec=` of holdfast.service. */
-export const AGENT_RESTART_MS = 200;
+export const RESTART_SEC_MS = 10;
+/** systemd coalesces its timers, so that a restart can be this much later than `RestartSec=`. */
+export const SYSTEMD_ACCURACY_MS = 250;
+/** The longest time until systemd restarts a crashed agent. */
+export const AGENT_RESTART_MS = RESTART_SEC_MS + SYSTEMD_ACCURACY_MS;
 
 /** For how long a renewal may be late before the forced stop begins. */
 export function renewalSlackMs({ leaseMs, stopMs, renewMs }: LeaseTiming): number {

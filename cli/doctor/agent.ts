@@ -18,7 +18,7 @@ import {
   unitOf,
 } from '../../node-agent/system/index.ts';
 import { orHealthy } from '../../schemas/doctor.ts';
-import type { LeaseTiming } from '../../schemas/lease-timing.ts';
+import { type LeaseTiming, RESTART_SEC_MS, SYSTEMD_ACCURACY_MS } from '../../schemas/lease-timing.ts';
 import type { LocalGroup } from '../client/local.ts';
 import { type Finding, findingMaker } from './finding.ts';
 
@@ -103,11 +103,11 @@ function* unitFindings({ unit, supervision, answers, runsServices }: AgentProces
   if (supervision.restart !== 'always')
     yield* warning(unit, `Restart=${supervision.restart}: the agent is not always restarted`, set('Restart=always'));
   const left = timing === undefined ? undefined : timing.leaseMs - timing.stopMs - timing.renewMs;
-  if (left !== undefined && supervision.restart !== 'no' && supervision.restartMs >= left)
+  if (left !== undefined && supervision.restart !== 'no' && supervision.restartMs + SYSTEMD_ACCURACY_MS >= left)
     yield* warning(
       unit,
-      `RestartSec=${supervision.restartMs} ms: an agent that exits is not back within ${left} ms (lease ${timing?.leaseMs} − forced stop ${timing?.stopMs} − age of the last renewal, up to ${timing?.renewMs}), and its services are taken down`,
-      set('RestartSec=200ms'),
+      `RestartSec=${supervision.restartMs} ms: an agent that exits may not be back within ${left} ms (lease ${timing?.leaseMs} − forced stop ${timing?.stopMs} − age of the last renewal, up to ${timing?.renewMs}), and its services are taken down`,
+      set(`RestartSec=${RESTART_SEC_MS}ms`),
     );
   if (!supervision.file.startsWith('enabled'))
     yield* warning(

@@ -165,8 +165,8 @@ const agentTable: readonly (readonly [string, Partial<AgentProcessFacts>, ...Exp
   ],
   [
     'started again too late for the lease',
-    { supervision: { ...supervision, restartMs: 1_500 } },
-    [/^warning .*not back within 1500 ms \(lease 4000 − forced stop 1500 − .* 1000\)/, /RestartSec=200ms/],
+    { supervision: { ...supervision, restartMs: 1_300 } },
+    [/^warning .*not be back within 1500 ms \(lease 4000 − forced stop 1500 − .* 1000\)/, /RestartSec=10ms/],
   ],
   [
     'not started at boot',

@@ -1,8 +1,9 @@
 /** systemd ignores a directive that it does not know, so the units must be safe on the oldest supported one, 239. */
-import { deepEqual } from 'node:assert/strict';
+import { deepEqual, match } from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { RESTART_SEC_MS } from '../../schemas/lease-timing.ts';
 
 const IN_239 = `After Before CapabilityBoundingSet ConditionPathExists Delegate Description Documentation Environment
   EnvironmentFile ExecReload ExecStart ExecStartPost ExecStop Group IPAddressDeny KillMode LimitMEMLOCK LimitRTPRIO
@@ -21,4 +22,9 @@ test('the units depend on no directive that systemd 239 lacks', () => {
   const settings = files.flatMap((file) => readFileSync(file, 'utf8').match(/^\w+=.*/gm) ?? []);
   const newer = settings.filter((line) => !IN_239.includes(line.split('=')[0] ?? '') && !DISPENSABLE.test(line));
   deepEqual({ files: files.length, newer }, { files: 4, newer: [] });
+});
+
+test('the agent’s unit restarts as soon as `lease: auto` assumes', () => {
+  const unit = readFileSync(join(import.meta.dirname, '../../packaging/holdfast/holdfast.service'), 'utf8');
+  match(unit, new RegExp(`^RestartSec=${RESTART_SEC_MS}ms$`, 'm'));
 });

@@ -1,7 +1,7 @@
 /** `lease: auto` with the real agents and engine, in simulated time. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import { AUTO_SHORTEN_AFTER_MS } from '../../schemas/lease-timing.ts';
+import { AGENT_RESTART_MS, AUTO_SHORTEN_AFTER_MS } from '../../schemas/lease-timing.ts';
 import { Cluster } from './cluster.ts';
 import { outsideOfMicrotasks } from './microtasks.ts';
 import { COORDINATOR } from './network.ts';
@@ -53,7 +53,7 @@ test('the shortest lease survives a crash of each agent', () =>
     const { cluster, stopped, leasesMs, pass } = running();
     for (const host of cluster.hosts) {
       host.killAgent('it crashes', false);
-      cluster.world.after(200 + 2 * host.troubles.startMs, () => host.startAgent());
+      cluster.world.after(AGENT_RESTART_MS + 2 * host.troubles.startMs, () => host.startAgent());
       pass(5_070);
     }
     deepEqual(leasesMs(), [1_400]);
@@ -101,7 +101,7 @@ test('an agent that crashes just after a lengthening keeps its leases', () =>
     equal(owner.agent.keep.timing.leaseMs, 4_000);
     pass(30);
     owner.killAgent('it crashes', false);
-    cluster.world.after(200, () => owner.startAgent());
+    cluster.world.after(AGENT_RESTART_MS, () => owner.startAgent());
     pass(10_000);
     deepEqual(stopped, []);
   }));

@@ -92,7 +92,7 @@ describe('the first choice', () => {
     ['a slow disk', withDelays({ writeMs: 1_000 }), [4_000, 'slow-disk']],
     ['a disk that `default` does not tolerate', withDelays({ writeMs: 1_600 }), [8_000, 'slow-disk']],
     ['a slow start', withDelays({ startMs: 500 }), [2_300, 'slow-start']],
-    ['a start that `default` tolerates without the margin', withDelays({ startMs: 1_300 }), [4_000, 'slow-start']],
+    ['a start that `default` tolerates without the margin', withDelays({ startMs: 1_200 }), [4_000, 'slow-start']],
   ])
     it(`with ${what}`, () => deepEqual(new AutoCluster(configOf(), { bob }).chosen, expected));
 

@@ -3,6 +3,7 @@
  * Covers: worker/decide/leases/auto-lease worker/decide/leases/auto-demand node-agent/agent/latency node-agent/leases/keeper/pace
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
+import { AGENT_RESTART_MS } from '../../../../schemas/lease-timing.ts';
 import { type Cluster, documentOf, everyEvent, monotonicMs, resources, signalAll, until } from '../../index.ts';
 import { clusterTest, lasting, names, pidsOf, runningOnAlice, step, webClient } from '../steps.ts';
 
@@ -54,7 +55,7 @@ clusterTest(
         const agent = product.agent(cluster.host(name));
         await agent.stop('SIGKILL');
         const sinceMs = monotonicMs();
-        await lasting(200, 'RestartSec=');
+        await lasting(AGENT_RESTART_MS, 'systemd’s delay');
         await agent.start();
         await cluster.heard(name, sinceMs);
         await lasting(3_000, 'two leases');
