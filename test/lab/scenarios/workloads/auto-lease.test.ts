@@ -14,14 +14,14 @@ const METADATA_MS = 900;
 
 /** Its `meta-data` action computes, as that of an agent does which loads a cloud provider's library. */
 const slowAgent = `#!/bin/bash
-state=/run/slow.state
+pidfile=/run/slow.pid
 case $1 in
   meta-data)
     while read -ra stat </proc/$$/stat && ((10 * (stat[13] + stat[14]) < ${METADATA_MS})); do :; done
     echo '<resource-agent name="slow"><parameters/><actions/></resource-agent>' ;;
-  start) touch $state ;;
-  stop) rm -f $state ;;
-  monitor) [ -e $state ] || exit 7 ;;
+  start) sleep infinity >/dev/null 2>&1 & echo $! >$pidfile ;;
+  stop) [ ! -e $pidfile ] || kill "$(<$pidfile)"; rm -f $pidfile ;;
+  monitor) [ -e $pidfile ] || exit 7 ;;
 esac
 `;
 
