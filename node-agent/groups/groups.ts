@@ -157,7 +157,7 @@ export class Groups {
 
   /** The processor time that a restarted agent needs to plan them. */
   get planningMs(): number {
-    return this.#planner.cost.totalMs;
+    return this.#planner.costMs;
   }
 
   /** The replicas of every group that may run here. */

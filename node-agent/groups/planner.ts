@@ -24,11 +24,17 @@ export interface PlannerOptions
 
 export class Planner {
   readonly #options: PlannerOptions;
-  readonly cost: PlanningCost;
+  readonly #cost: PlanningCost;
+  #costMs = 0;
 
   constructor(options: PlannerOptions) {
     this.#options = options;
-    this.cost = new PlanningCost(options.machine);
+    this.#cost = new PlanningCost(options.machine);
+  }
+
+  /** The processor time that a restarted agent needs to plan the current configuration. */
+  get costMs(): number {
+    return this.#costMs;
   }
 
   /** Reloads the policy first. */
@@ -42,13 +48,13 @@ export class Planner {
     if (config !== undefined) needs.follow(config, policy ?? problem ?? 'the policy of this node cannot be read');
     for (const declared of groups) {
       const context = this.#contextOf(declared.name, declared.everywhere);
-      const create = (one: ResourceDeclaration) => this.cost.measure(one, () => machine.create(one, context));
+      const create = (one: ResourceDeclaration) => this.#cost.measure(one, () => machine.create(one, context));
       const environment = () => groupEnvironment(context.scripts);
       const follow: PlannedCheck['follow'] = (check, onVerdict, onProbe) =>
         followCondition(check, { ...deps, environment }, onVerdict, onProbe);
       plans.set(declared.name, await planGroup(declared, policy, problem, { cgroups, create, follow }));
     }
-    this.cost.update(this.#groups());
+    this.#costMs = this.#cost.totalMs(this.#groups());
     return plans;
   }
 
@@ -58,13 +64,15 @@ export class Planner {
     const inForce = this.#groups();
     const others = inForce.filter((group) => request.groups.every(({ name }) => name !== group.name));
     const create: PreflightDeps['create'] = (declared, group) =>
-      machine.create(declared, {
-        ...this.#contextOf(PREFLIGHT_GROUP, group.everywhere),
-        isSource: (address) => isSourceIn(group, address),
-        mayBeProvided: (id) => mayBeProvided([...others, ...request.groups], group.name, id),
-        providersOf: (id) => providersOf([...others, ...request.groups], group.name, id),
-        isPreflight: true,
-      });
+      this.#cost.measure(declared, () =>
+        machine.create(declared, {
+          ...this.#contextOf(PREFLIGHT_GROUP, group.everywhere),
+          isSource: (address) => isSourceIn(group, address),
+          mayBeProvided: (id) => mayBeProvided([...others, ...request.groups], group.name, id),
+          providersOf: (id) => providersOf([...others, ...request.groups], group.name, id),
+          isPreflight: true,
+        }),
+      );
     const alternatives: PreflightDeps['alternatives'] = (declared) => machine.alternatives(declared);
     const deps = { ...machine.probes, clock: machine.clock, log: this.#options.log };
     const probe: PreflightDeps['probe'] = (need, policy, limit) =>

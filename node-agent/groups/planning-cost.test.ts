@@ -17,21 +17,20 @@ function planner() {
         nowMs += each.elapsedMs;
         cpuMs += each.cpuMs;
       });
-    cost.update([{ resources }]);
-    return cost.totalMs;
+    return cost.totalMs([{ resources }]);
   };
 }
 
-test('the estimate sums the first creation of each configured resource', async () => {
+test('the estimate sums the latest creation of each configured resource', async () => {
   const plan = planner();
   equal(await plan([unit('a'), unit('b')], { elapsedMs: 900, cpuMs: 20 }), 40);
-  equal(await plan([unit('a'), unit('b'), unit('c')], { elapsedMs: 5, cpuMs: 5 }), 45);
-  equal(await plan([unit('c')], { elapsedMs: 1, cpuMs: 1 }), 5);
+  equal(await plan([unit('b')], { elapsedMs: 5, cpuMs: 5 }), 5);
 });
 
-test('an OCF agent counts once, for as long as any resource uses it', async () => {
+test('an OCF agent counts once, with the cost of its uncached metadata', async () => {
   const plan = planner();
   equal(await plan([ocf('a'), ocf('b')], { elapsedMs: 300, cpuMs: 300 }), 300);
+  equal(await plan([], { elapsedMs: 0, cpuMs: 0 }), 0);
   equal(await plan([ocf('b')], { elapsedMs: 0, cpuMs: 0 }), 300);
 });
 

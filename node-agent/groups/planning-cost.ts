@@ -6,40 +6,38 @@ import type { ResourceDeclaration } from '../../schemas/resources/index.ts';
 import type { NodeGroup } from '../../schemas/wire/reply.ts';
 import { CPU_TICK_MS } from '../system/index.ts';
 import type { GroupMachine } from './machine.ts';
-import { keyOf } from './plan.ts';
 
-/** The resources of one OCF agent share its cached metadata. */
-const subjectOf = (declared: ResourceDeclaration) => (declared.type === 'ocf' ? declared.agent : keyOf(declared));
+type Machine = Pick<GroupMachine, 'clock' | 'totalCpuMs'>;
 
 export class PlanningCost {
-  readonly #machine: Pick<GroupMachine, 'clock' | 'totalCpuMs'>;
-  readonly #bySubject = new Map<string, number>();
-  #totalMs = 0;
+  readonly #machine: Machine;
+  /** The highest cost of each OCF agent: its metadata is cached, often by a preflight, but not across a restart. */
+  readonly #ofOcfAgents = new Map<string, number>();
+  /** The latest cost of each other resource. */
+  readonly #ofOthers = new WeakMap<ResourceDeclaration, number>();
 
-  constructor(machine: Pick<GroupMachine, 'clock' | 'totalCpuMs'>) {
+  constructor(machine: Machine) {
     this.#machine = machine;
   }
 
-  get totalMs(): number {
-    return this.#totalMs;
-  }
-
-  /** Only the first creation is measured: later ones use caches that a restarted agent lacks. */
   async measure<Created>(declared: ResourceDeclaration, create: () => Promise<Created>): Promise<Created> {
-    const subject = subjectOf(declared);
-    if (this.#bySubject.has(subject)) return await create();
     const { clock, totalCpuMs } = this.#machine;
     const [begunMs, beforeMs] = [clock.now(), totalCpuMs()];
     const created = await create();
     // an unrelated child that exits meanwhile adds all of its time
-    this.#bySubject.set(subject, Math.min(totalCpuMs() - beforeMs, clock.now() - begunMs + CPU_TICK_MS));
+    const ms = Math.min(totalCpuMs() - beforeMs, clock.now() - begunMs + CPU_TICK_MS);
+    if (declared.type !== 'ocf') this.#ofOthers.set(declared, ms);
+    else this.#ofOcfAgents.set(declared.agent, Math.max(ms, this.#ofOcfAgents.get(declared.agent) ?? 0));
     return created;
   }
 
-  /** Sums the cost of these groups, and forgets all other resources. */
-  update(configured: readonly NodeGroup[]): void {
-    const subjects = new Set(configured.flatMap(({ resources }) => resources.map(subjectOf)));
-    for (const subject of this.#bySubject.keys()) if (!subjects.has(subject)) this.#bySubject.delete(subject);
-    this.#totalMs = [...this.#bySubject.values()].reduce((sum, ms) => sum + ms, 0);
+  totalMs(groups: readonly NodeGroup[]): number {
+    const resources = groups.flatMap((group) => group.resources);
+    const agents = new Set(resources.flatMap((one) => (one.type === 'ocf' ? one.agent : [])));
+    const costs = [
+      ...[...agents].map((agent) => this.#ofOcfAgents.get(agent)),
+      ...resources.map((one) => this.#ofOthers.get(one)),
+    ];
+    return costs.reduce((sum: number, ms = 0) => sum + ms, 0);
   }
 }

@@ -10,7 +10,7 @@ import { blog, type Stage, shop, wiki, workloadTest } from './stage.ts';
 const workloads = [shop, wiki, blog];
 const UNITS = workloads.map(({ name }) => `${name}-helper.service`);
 const SLOW_AGENT = '/usr/lib/ocf/resource.d/holdfast-test/slow';
-const METADATA_MS = 900;
+const METADATA_MS = 1_200;
 
 /** Its `meta-data` action computes, as that of an agent does which loads a cloud provider's library. */
 const slowAgent = `#!/bin/bash
@@ -81,8 +81,11 @@ workloadTest(
       await stage.apply(workloads, { lease: 'auto', below });
       await stage.untilGroups('the OCF resource to run', ({ resources }) => resources.length === 4, [shop]);
       await stage.runOn(stage.owner);
-      const { cause } = await settledLease();
-      ok(cause.by === 'slow-start' && cause.ms > METADATA_MS, JSON.stringify(cause));
+      await stage.until('the slow start to lengthen the lease', async () => {
+        const { cause } = (await stage.status()).autoLease ?? {};
+        return cause?.by === 'slow-start' && cause.ms > METADATA_MS;
+      });
+      await stage.healthy();
       await survivesCrash(stage);
     });
   },
