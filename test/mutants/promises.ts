@@ -18,7 +18,7 @@ export const PROMISES: readonly Mutant[] = [
     name: 'request-ids/promise',
     rule: 'O1, P3',
     guard: 'replies to requests that this process did not send are ignored',
-    edit: set('value', '$() ?? Object.values($(receiver)).at(-1)'),
+    edit: set('value', '$() ?? [...$(receiver).values()].at(-1)'),
     why: 'a reply to the previous agent is mistaken for the reply to a current request',
     check: [TEST, 'do not count if unsolicited, from another node, for another epoch, or repeated'],
   },

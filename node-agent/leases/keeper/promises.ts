@@ -18,7 +18,6 @@ import {
 } from './abstentions.ts';
 import { shortestTiming } from './pace.ts';
 import {
-  type Asked,
   type CountedVoters,
   type KeepEffect,
   type KeepOutcome,
@@ -209,16 +208,14 @@ export function composeAsks(
     }
   }
   const { leaseMs, stopMs } = state.timing;
-  const asks: Record<string, Asked> = Object.fromEntries(
-    Object.entries(state.asks).filter(([, { sentMs }]) => nowMs < sentMs + leaseMs),
-  );
+  const asks = new Map([...state.asks].filter(([, { sentMs }]) => nowMs < sentMs + leaseMs));
   const questions: Question[] = [];
   for (const { to, isCounted, all } of bodies.values())
     for (let first = 0; first < all.length; first += LEASES_PER_ASK) {
       const leases = all.slice(first, first + LEASES_PER_ASK);
       const question = { to, id: newId(), leaseMs, leases, ...abstentionRequestFields(state, to, isCounted, nowMs) };
       questions.push(question);
-      asks[question.id] = { to, sentMs: nowMs, leaseMs, stopMs, leases: question.leases };
+      asks.set(question.id, { to, sentMs: nowMs, leaseMs, stopMs, leases: question.leases });
     }
   return { state: { ...state, asks, askedMs: nowMs }, questions };
 }
@@ -248,10 +245,11 @@ interface PromiseResult {
 /** Applies a voter's reply. */
 export function onPromised(before: KeepState, answer: Answering, nowMs: number): PromiseResult {
   const { id, from, promised } = answer;
-  const ask = before.asks[id]; // mutant: request-ids/promise
+  const ask = before.asks.get(id); // mutant: request-ids/promise
   // mutant: asked-voter
   if (ask === undefined || ask.to !== from) return { state: before, extensions: [], changed: [] };
-  const { [id]: _answered, ...asks } = before.asks;
+  const asks = new Map(before.asks);
+  asks.delete(id);
   let state: KeepState = { ...before, asks };
   const untilMs = ask.sentMs + Math.min(ask.leaseMs, before.timing.leaseMs);
   const extensions: Extension[] = [];

@@ -159,7 +159,7 @@ export interface KeepState {
   readonly isLeaving?: boolean;
   /** The longest promise that may still run. `ms` is durable: the next quarantine must outlast it (P3). */
   readonly longestPromise: { readonly ms: number; readonly untilMs: number };
-  readonly asks: Readonly<Record<string, Asked>>;
+  readonly asks: ReadonlyMap<string, Asked>;
   /** When the voters were last asked for promises. */
   readonly askedMs: number;
   /** Durable: the newest coordinator instance that has replied (C7). */
@@ -324,7 +324,7 @@ export function newKeep(known: Pick<KeepState, Known>, nowMs: number): KeepState
     released: {},
     observed: {},
     requests: new Map(),
-    asks: {},
+    asks: new Map(),
     askedMs: 0,
     freed: {},
     beganMs: nowMs,

@@ -144,7 +144,7 @@ export class CodeNode extends Agent {
     const { id, promised } = answer;
     const { leaseMs, stopMs } = this.timing;
     const ask = { to: from, sentMs: atMs, leaseMs, stopMs, leases: [...promised] };
-    this.keep = { ...this.keep, asks: { ...this.keep.asks, [id]: ask } };
+    this.keep = { ...this.keep, asks: new Map(this.keep.asks).set(id, ask) };
     this.handle({ type: 'promised', answer: { id, from, promised, ...overrides } }, nowMs);
   }
 }
