@@ -58,6 +58,21 @@ test('a failure is reported with the release, also if the guard disarms the leas
   deepEqual(stopped, [{ type: 'stopped', group: 'db', stops: [], failure }]);
 });
 
+test('a lease that the guard keeps for a reset counts as a failed stop only once that reset is overdue', async () => {
+  const stopFailed = async (leftMs: number, needsReset: boolean) => {
+    const { effects } = setUp({ epoch: 3, deadlineMs: bootMs() + leftMs, phase: 'lost' }, [], needsReset, {
+      guardedLeases: { close: async () => ({ is: 'held', what: 'a reset is due' }), needsReset: () => needsReset },
+      groups: { configured: [{ name: 'db', powerFenced: true }], get: () => undefined, stuck: () => undefined },
+    });
+    await effects.onDown('db');
+    return effects.withHoldings([])[0]?.stopFailed;
+  };
+  deepEqual(
+    [await stopFailed(600_000, true), await stopFailed(-1, true), await stopFailed(600_000, false)],
+    [false, true, true],
+  );
+});
+
 describe('a lease of which only stop commands remain', () => {
   test('is disarmed as soon as the guard finds no holding', async () => {
     for (const phase of ['stuck', 'lost'] as const) {

@@ -263,10 +263,14 @@ export class Effects {
   withHoldings(orphans: readonly OrphanReport[]): OrphanReport[] {
     const reason = 'the guard still finds a resource after the group was stopped';
     const held = [...this.#held.keys()].filter((name) => !orphans.some(({ group }) => group === name));
-    return [...orphans, ...held.map((group) => ({ group, resource: 'guard', reason, stopFailed: true }))].slice(
-      0,
-      MAX_GROUPS,
-    );
+    const reportOf = (group: string) => ({ group, resource: 'guard', reason, stopFailed: !this.#awaitsReset(group) });
+    return [...orphans, ...held.map(reportOf)].slice(0, MAX_GROUPS);
+  }
+
+  /** The guard keeps a lease whose reset is due, even if the stop has succeeded. That is no reason for power fencing. */
+  #awaitsReset(group: string): boolean {
+    const { guardedLeases, keep, clock } = this.#deps;
+    return guardedLeases.needsReset(group) && clock.bootMs() < (keep().leases[group]?.deadlineMs ?? 0);
   }
 
   /** With a lease, the guard will fence the group. Without one, the node refuses the group and reports why. */
