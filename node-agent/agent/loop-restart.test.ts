@@ -1,6 +1,7 @@
 /** The state that a starting agent adopts from its guard and its disk, and its exit when the guard is lost. */
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
@@ -37,7 +38,24 @@ describe('P3: an agent that starts', () => {
     await start();
     const report = await reports(coordinator, 'it is renewed', (one) => one.leases.length > 0);
     deepEqual([report.incarnation, report.leases[0]?.epoch, report.leases[0]?.voters], ['alice-7', 4, 2]);
-    equal(report.endpoint, undefined, 'the renewal precedes the bind, and must not withdraw the peer endpoint');
+  });
+
+  it('reports its saved peers with the first renewal', async (t) => {
+    const { dir, guard, coordinator, start } = await setUpAgent(t);
+    const deadline = bootMs() + T.leaseMs;
+    guard.state = [
+      'incarnation alice-7',
+      `group db 4 ${deadline} ${deadline - 350} armed 1:alice`,
+      'note quarantine 0',
+    ];
+    const key = generateKeyPairSync('x25519').publicKey.export({ format: 'jwk' }).x;
+    const list = [{ node: 'bob', key, addresses: ['127.0.0.1'], port: 9 }];
+    writeFileSync(join(dir, 'config.json'), JSON.stringify(CONFIG));
+    writeFileSync(join(dir, 'peers.json'), JSON.stringify({ version: 'saved', list }));
+    await start();
+    const { peers, members, contacts, endpoint } = await firstReport(coordinator, 'the first report', () => true);
+    deepEqual({ peers, members, contacts }, { peers: 'saved', members: ['bob'], contacts: ['bob'] });
+    equal(endpoint, undefined, 'the renewal precedes the bind, and must not withdraw the peer endpoint');
   });
 
   it('reports a group as unverified if it may not probe its resources', async (t) => {

@@ -257,7 +257,10 @@ export class AgentLoop {
       this.#options.isSupervised === true &&
       Object.values(this.#keep.leases).some(({ phase }) => phase === 'lost');
     const { log } = this.#options;
-    await adoptGuardState({ ...known, machine: this.#machine, parts: this.#parts, loop: this.#loop, log });
+    await Promise.all([
+      adoptGuardState({ ...known, machine: this.#machine, parts: this.#parts, loop: this.#loop, log }),
+      lan.load(),
+    ]);
     this.#begun = true;
     // renewals do not wait for the remaining startup
     if (!holdsNothing(this.#keep)) this.#tick();

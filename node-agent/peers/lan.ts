@@ -65,10 +65,14 @@ export class Lan {
     });
   }
 
-  /** Loads the peers and listens. If the bind fails, the node logs a warning, runs without promises, and retries. */
-  async start(): Promise<void> {
+  /** Must precede the first report, from which the coordinator would conclude that this node has no peers (C7). */
+  async load(): Promise<void> {
     const saved = await this.#options.files.peers();
     if (saved !== undefined) this.#use(saved);
+  }
+
+  /** If the bind fails, the node logs a warning, runs without promises, and retries. */
+  async start(): Promise<void> {
     await this.#listen(undefined);
     this.#hasStarted = true;
   }
