@@ -64,15 +64,13 @@ export class Planner {
     const inForce = this.#groups();
     const others = inForce.filter((group) => request.groups.every(({ name }) => name !== group.name));
     const create: PreflightDeps['create'] = (declared, group) =>
-      this.#cost.measure(declared, () =>
-        machine.create(declared, {
-          ...this.#contextOf(PREFLIGHT_GROUP, group.everywhere),
-          isSource: (address) => isSourceIn(group, address),
-          mayBeProvided: (id) => mayBeProvided([...others, ...request.groups], group.name, id),
-          providersOf: (id) => providersOf([...others, ...request.groups], group.name, id),
-          isPreflight: true,
-        }),
-      );
+      machine.create(declared, {
+        ...this.#contextOf(PREFLIGHT_GROUP, group.everywhere),
+        isSource: (address) => isSourceIn(group, address),
+        mayBeProvided: (id) => mayBeProvided([...others, ...request.groups], group.name, id),
+        providersOf: (id) => providersOf([...others, ...request.groups], group.name, id),
+        isPreflight: true,
+      });
     const alternatives: PreflightDeps['alternatives'] = (declared) => machine.alternatives(declared);
     const deps = { ...machine.probes, clock: machine.clock, log: this.#options.log };
     const probe: PreflightDeps['probe'] = (need, policy, limit) =>

@@ -11,7 +11,7 @@ type Machine = Pick<GroupMachine, 'clock' | 'totalCpuMs'>;
 
 export class PlanningCost {
   readonly #machine: Machine;
-  /** The highest cost of each OCF agent: its metadata is cached, often by a preflight, but not across a restart. */
+  /** The highest cost of each OCF agent: its metadata is cached, but not across a restart. */
   readonly #ofOcfAgents = new Map<string, number>();
   /** The latest cost of each other resource. */
   readonly #ofOthers = new WeakMap<ResourceDeclaration, number>();
@@ -20,6 +20,7 @@ export class PlanningCost {
     this.#machine = machine;
   }
 
+  /** Calls must not overlap, because each would count the child processes of the others. */
   async measure<Created>(declared: ResourceDeclaration, create: () => Promise<Created>): Promise<Created> {
     const { clock, totalCpuMs } = this.#machine;
     const [begunMs, beforeMs] = [clock.now(), totalCpuMs()];

@@ -115,6 +115,15 @@ test('OCF', { skip: noCgroups() }, async (t) => {
     assert.equal((await make('t', {}, { times: { stopMs: 5 } })).times.stopMs, 5);
   });
 
+  await t.test('a preflight leaves the meta-data uncached for planning, which measures its cost', async () => {
+    const calls = join(state, 'counted.calls');
+    install('counted', `echo "$1" >> ${calls}\n${METADATA}`);
+    const declared = declare({ type: 'ocf', agent: 'test:counted', params: {} });
+    for (const one of [{ ...context, isPreflight: true as const }, context, context])
+      await OcfResource.create(declared, one, { root, stateDirectory: state });
+    assert.equal(readFileSync(calls, 'utf8'), 'meta-data\nmeta-data\n');
+  });
+
   await t.test('the timeouts of a newer declaration reach the next action', async () => {
     const params = { start: 'env', monitor: 'env' };
     const resource: Resource = await make('retimed', params);

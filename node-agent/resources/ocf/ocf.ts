@@ -40,6 +40,12 @@ const ORPHAN_GRACE_MS = 2_000;
 /** How long to wait for the agent's stop if the resource was only processes and those were killed. */
 const FORCED_CLEANUP_MS = 400;
 const sharedMetadata = new MetadataCache();
+/** Separate, because planning must run `meta-data` itself to measure its cost, and a preflight's actions overlap. */
+const preflightMetadata = new MetadataCache();
+
+function metadataCacheOf({ isPreflight }: ResourceContext, { metadata }: OcfOptions): MetadataCache {
+  return metadata ?? (isPreflight === true ? preflightMetadata : sharedMetadata);
+}
 
 /** What the resource consists of here. `outside`: something without a process of its own (a container, a pool, an export). */
 type Footprint = 'unknown' | 'nothing' | 'processes' | 'outside';
@@ -104,7 +110,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     this.#agent = agent;
     this.#context = context;
     this.#stateDirectory = options.stateDirectory ?? STATE_DIRECTORY;
-    this.#metadata = options.metadata ?? sharedMetadata;
+    this.#metadata = metadataCacheOf(context, options);
     this.#environment = options.environment;
     this.#group = group;
     this.#cgroup = group.resource(this.id);
@@ -130,7 +136,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
       };
     const group = context.cgroups.group(context.group);
     const times = await group.operate(async (cgroup) => {
-      const answer = await (options.metadata ?? sharedMetadata).get(agent, cgroup);
+      const answer = await metadataCacheOf(context, options).get(agent, cgroup);
       if (answer.ok) return parameterProblem(declaration.params, answer.metadata) ?? timesOf(answer.metadata);
       context.log.warn(`${answer.reason}; default times are used`);
       return DEFAULT_TIMES;
