@@ -132,7 +132,7 @@ export function richReason(reason: Reason, about: About): RichText {
     case 'unheard':
       return 'has not reported yet: the coordinator started a moment ago';
     case 'agent-ended':
-      return `has no agent: it ended ${reason.since} (its guard was lost) and has not started again`;
+      return `has no agent: it ended ${reason.since} and has not started again`;
     case 'refuses':
       return refusalReasonText(reason, about, command);
     case 'failed-here':

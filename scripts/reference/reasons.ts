@@ -12,7 +12,7 @@ const RULES: Readonly<Record<Reason['rule'], string>> = {
   leaving: 'The node is shutting down.',
   lost: 'The node stopped reporting. See [node problems](../troubleshoot.md#node-problems).',
   'not-started': 'The node has joined, but its agent has never started. Start the agent.',
-  'agent-ended': 'The agent exited after losing its guard and has not restarted. Start the agent.',
+  'agent-ended': 'The agent has exited, at shutdown or after losing its guard, and has not restarted. Start the agent.',
   unheard: 'The coordinator has just started, and the node has not reported yet.',
   refuses: 'The node cannot take the group. The [refusal code](#refusal-codes) gives the cause.',
   'no-watchdog': 'The group requires a [watchdog](../operate.md#watchdog), and the node has none.',
