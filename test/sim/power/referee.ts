@@ -15,6 +15,7 @@ import { MASS_LOSS_MS } from './liveness.ts';
 import type { Rack, Wiring } from './rack.ts';
 
 const MAX_ATTEMPTS = 3;
+const MIN_REFUTATION_MS = 8_000;
 /** A host's clock starts up to this long before its agent. */
 const BOOT_MS = 20_000;
 
@@ -183,8 +184,19 @@ export class PowerReferee {
       this.#world.count(`power: ${[code, params.cause, params.failure].filter(Boolean).join(' ')}`);
       if (code === 'node.fencing' && params.cause === 'lost') this.#checkMassLoss(state, node, now);
       if (code === 'node.fenced') this.#checkProof(before, state, node);
+      if (code === 'device.failed/refuted' && event.type === 'report')
+        this.#checkRefutation(before, event.report, String(params.via));
       this.#onEvent(state, code, node, String(params.via));
     }
+  }
+
+  /** F4. Without an earlier report of the incarnation, the coordinator cannot recognise one that was long delayed. */
+  #checkRefutation({ durable }: ClusterState, { node, id, incarnation }: Report, via: string): void {
+    const device = durable.nodes[node]?.power?.devices[via];
+    const delayMs = this.#world.now - (this.#reports.get(`${node} ${id}`)?.sentAt ?? this.#world.now);
+    if (device?.offAt?.incarnation !== incarnation && delayMs >= atLeast(MIN_REFUTATION_MS)) return;
+    if (this.#rack.wiringOf(device?.entry)?.hasMisread === false)
+      this.#world.violated(`the device of ${via} for ${node} is refuted, but never read off while that node had power`);
   }
 
   /** F1. */
@@ -252,8 +264,6 @@ export class PowerReferee {
       if (failures + 1 === MAX_ATTEMPTS) this.#world.count('power: attempts exhausted');
     }
     if (code === 'device.healthy') this.#failures.delete(key);
-    if (code === 'device.failed/refuted' && wiring?.hasMisread === false)
-      this.#world.violated(`the device of ${via} for ${node} is refuted, but never read off while that node had power`);
     if (code === 'device.verified' && wiring !== undefined)
       this.#checkVerification(wiring, devices?.[via]?.evidence === 'fence', order?.incarnations[0]);
   }
