@@ -59,18 +59,20 @@ test('a failure is reported with the release, also if the guard disarms the leas
 });
 
 test('a lease that the guard keeps for a reset counts as a failed stop only once that reset is overdue', async () => {
-  const stopFailed = async (leftMs: number, needsReset: boolean) => {
+  const stopFailed = async (leftMs: number, { needsReset = false, isResetDue = false }) => {
     const { effects } = setUp({ epoch: 3, deadlineMs: bootMs() + leftMs, phase: 'lost' }, [], needsReset, {
-      guardedLeases: { close: async () => ({ is: 'held', what: 'a reset is due' }), needsReset: () => needsReset },
+      guardedLeases: {
+        close: async () => ({ is: 'held', what: 'a reason', isResetDue }),
+        needsReset: () => needsReset,
+      },
       groups: { configured: [{ name: 'db', powerFenced: true }], get: () => undefined, stuck: () => undefined },
     });
     await effects.onDown('db');
     return effects.withHoldings([])[0]?.stopFailed;
   };
-  deepEqual(
-    [await stopFailed(600_000, true), await stopFailed(-1, true), await stopFailed(600_000, false)],
-    [false, true, true],
-  );
+  for (const reset of [{ needsReset: true }, { isResetDue: true }])
+    deepEqual([await stopFailed(600_000, reset), await stopFailed(-1, reset)], [false, true]);
+  deepEqual(await stopFailed(600_000, {}), true);
 });
 
 describe('a lease of which only stop commands remain', () => {

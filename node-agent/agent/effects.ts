@@ -7,7 +7,16 @@ import { MAX_GROUPS } from '../../schemas/limits.ts';
 import type { OrphanReport, Release } from '../../schemas/wire/report.ts';
 import type { Groups } from '../groups/index.ts';
 import { GuardError } from '../guard/index.ts';
-import type { Announcer, GuardedLeases, KeepEffect, KeepEvent, KeepState, SeenEpochs, Stuck } from '../leases/index.ts';
+import type {
+  Announcer,
+  Closing,
+  GuardedLeases,
+  KeepEffect,
+  KeepEvent,
+  KeepState,
+  SeenEpochs,
+  Stuck,
+} from '../leases/index.ts';
 import type { Lan } from '../peers/index.ts';
 import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
 
@@ -41,7 +50,7 @@ export class Effects {
   /** Groups whose lease the guard is being asked to forget. */
   readonly #forgetting = new Set<string>();
   /** Stopped `fence: power` groups of which the guard still finds a holding, with the timer of the next release. */
-  readonly #held = new Map<string, Timer>();
+  readonly #held = new Map<string, { readonly retry: Timer; readonly isResetDue: boolean }>();
   /** By group, the failure to report with the release, which may take several attempts. */
   readonly #failures = new Map<string, { readonly epoch: number; readonly failure: Release['failure'] }>();
 
@@ -221,7 +230,7 @@ export class Effects {
       // otherwise a pending arming would start the group during the release
       decide({ type: 'closing', group: name }); // mutant: release-closing/shell
       const closing = await guardedLeases.close(name, epoch); // mutant: disarm-first
-      this.#trackHolding(name, epoch, closing.is === 'held');
+      this.#trackHolding(name, epoch, closing);
       // mutant: release-stopped
       if (closing.is === 'held') {
         groups.stuck(name, closing.what);
@@ -247,16 +256,16 @@ export class Effects {
   }
 
   /** F6: expiry does not end such a lease, so the release is retried, and the holding is reported as an orphan. */
-  #trackHolding(name: string, epoch: number, isHeld: boolean): void {
+  #trackHolding(name: string, epoch: number, closing: Closing): void {
     const { groups, clock } = this.#deps;
-    clock.clear(this.#held.get(name));
+    clock.clear(this.#held.get(name)?.retry);
     this.#held.delete(name);
-    if (!isHeld || !groups.configured.some((group) => group.name === name && group.powerFenced)) return;
+    if (closing.is !== 'held' || !groups.configured.some((group) => group.name === name && group.powerFenced)) return;
     const retry = () => {
       if (this.#isLost(name, epoch) && groups.get(name)?.isDown !== false) void this.onDown(name);
       else this.#held.delete(name);
     };
-    this.#held.set(name, clock.setTimeout(retry, RELEASE_RETRY_MS).unref());
+    this.#held.set(name, { retry: clock.setTimeout(retry, RELEASE_RETRY_MS).unref(), isResetDue: closing.isResetDue });
   }
 
   /** Adds those holdings to the orphans that the groups report. */
@@ -270,7 +279,9 @@ export class Effects {
   /** The guard keeps a lease whose reset is due, even if the stop has succeeded. That is no reason for power fencing. */
   #awaitsReset(group: string): boolean {
     const { guardedLeases, keep, clock } = this.#deps;
-    return guardedLeases.needsReset(group) && clock.bootMs() < (keep().leases[group]?.deadlineMs ?? 0);
+    // needsReset ignores stopped resources, whereas the guard keeps the mode that they required
+    const isPending = this.#held.get(group)?.isResetDue === true || guardedLeases.needsReset(group);
+    return isPending && clock.bootMs() < (keep().leases[group]?.deadlineMs ?? 0);
   }
 
   /** With a lease, the guard will fence the group. Without one, the node refuses the group and reports why. */

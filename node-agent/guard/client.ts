@@ -38,6 +38,11 @@ export class GuardError extends Error {
     this.name = 'GuardError';
     this.code = code;
   }
+
+  /** True if `disarm` was refused because the lease's reset is due. The protocol has no separate code for that. */
+  get isResetDue(): boolean {
+    return this.code === 'held' && this.message.includes('only a reset');
+  }
 }
 
 /** A group's lease. Times are CLOCK_BOOTTIME in ms, rounded down because an earlier expiry is safe. */

@@ -142,8 +142,8 @@ describe('the reset of the machine', { skip: missing(['cc', 'unshare', 'nsenter'
     assert.ok((pets(at).at(-1)?.atMs ?? 0) + W + LATENCY <= short.deadlineMs);
     assert.equal((await fired(at.reader)).clean, false);
     const successor = await Agent.ready(t, at.dir);
-    const { code, message = '' } = await successor.call('disarm', 'db', 1);
-    assert.deepEqual([code, /only a reset/.test(message)], ['held', true], 'nobody calls the reset off');
+    const { code, message } = await successor.call('disarm', 'db', 1);
+    assert.equal(new GuardError(code, message).isResetDue, true, 'the reset cannot be cancelled');
   });
 
   it('fires at once on the agent’s request, and stops petting', async (t) => {

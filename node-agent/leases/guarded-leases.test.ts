@@ -61,6 +61,15 @@ test('remaining holdings are removed by force and checked again; one that stays 
   equal(stubborn.is, 'held');
 });
 
+test('a lease that the guard keeps for a reset is distinguished from one with a holding', async () => {
+  const isResetDue = async (message: string) => {
+    const error = new GuardError('held', message);
+    return (await setUp([error, error, error]).guarded.close('db', 7)).isResetDue;
+  };
+  equal(await isResetDue('only a reset of the machine ends it'), true);
+  equal(await isResetDue('an address is still there'), false);
+});
+
 test('a silent guard may still have the lease armed, so it is released only if that guard is dead', async () => {
   for (const code of ['lost', 'timeout'] as const) {
     const unsure = await setUp([refused(code)]).guarded.close('db', 7);

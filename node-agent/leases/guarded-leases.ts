@@ -15,7 +15,7 @@ type PauseEffect = Extract<KeepEffect, { kind: 'rest' }>;
 /** The result of disarming. `closed`: no holding is left; `held`: one cannot be removed; `unsure`: no proof. */
 export type Closing =
   | { readonly is: 'closed' }
-  | { readonly is: 'held'; readonly what: string }
+  | { readonly is: 'held'; readonly what: string; readonly isResetDue: boolean }
   | { readonly is: 'unsure'; readonly why: string };
 
 export interface GuardedLeasesOptions {
@@ -161,7 +161,11 @@ export class GuardedLeases {
         if (error.code !== 'held') return this.#closeWithoutReply(group, error);
         // mutant: release-stopped/reported
         if (attempt === 2)
-          return { is: 'held', what: `the guard still finds a resource after the group was stopped: ${error.message}` };
+          return {
+            is: 'held',
+            what: `the guard still finds a resource after the group was stopped: ${error.message}`,
+            isResetDue: error.isResetDue,
+          };
       }
       await this.#removeOrphans(group);
     }

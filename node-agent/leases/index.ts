@@ -2,7 +2,7 @@
 export { Announcer, type Broken } from './announcements.ts';
 export { capabilitiesWith, NodeFencing, type NodeFencingOptions } from './fencing.ts';
 export { upgradeGuard } from './guard-upgrade.ts';
-export { endOfProcess, GuardedLeases } from './guarded-leases.ts';
+export { type Closing, endOfProcess, GuardedLeases } from './guarded-leases.ts';
 export { initialState, QUARANTINE_NOTE } from './initial-state.ts';
 export { hasEnded, isUnanswered, shouldAbstain, type Waiting, waitingForOwner } from './keeper/abstentions.ts';
 export { advanceDrill, beginDrill, type Drill, findingsOf } from './keeper/drill.ts';
