@@ -18,7 +18,7 @@ import {
   unitOf,
 } from '../../node-agent/system/index.ts';
 import { orHealthy } from '../../schemas/doctor.ts';
-import { type LeaseTiming, RESTART_SEC_MS, SYSTEMD_ACCURACY_MS } from '../../schemas/lease-timing.ts';
+import { AGENT_RESTART_MS, type LeaseTiming, RESTART_SEC_MS, SYSTEMD_ACCURACY_MS } from '../../schemas/lease-timing.ts';
 import type { LocalGroup } from '../client/local.ts';
 import { type Finding, findingMaker } from './finding.ts';
 
@@ -107,7 +107,7 @@ function* unitFindings({ unit, supervision, answers, runsServices }: AgentProces
     yield* warning(
       unit,
       `RestartSec=${supervision.restartMs} ms: an agent that exits may not be back within ${left} ms (lease ${timing?.leaseMs} − forced stop ${timing?.stopMs} − age of the last renewal, up to ${timing?.renewMs}), and its services are taken down`,
-      set(`RestartSec=${RESTART_SEC_MS}ms`),
+      AGENT_RESTART_MS < left ? set(`RestartSec=${RESTART_SEC_MS}ms`) : 'use a longer lease, or lease: auto',
     );
   if (!supervision.file.startsWith('enabled'))
     yield* warning(

@@ -5,7 +5,7 @@ import type { Membership } from '../../node-agent/link/identity.ts';
 import type { DiagnosedOf } from '../../node-agent/resources/index.ts';
 import { journalFindings, writeBackFindings } from '../../node-agent/resources/mount/diagnose.ts';
 import { timeoutFindings } from '../../node-agent/resources/ocf/diagnose.ts';
-import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
+import { customTiming, LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import type { DeclaredTimes } from '../../schemas/resources/index.ts';
 import {
   type AgentProcessFacts,
@@ -183,6 +183,9 @@ const agentTable: readonly (readonly [string, Partial<AgentProcessFacts>, ...Exp
 for (const [what, differs, ...expected] of agentTable)
   test(`an agent ${what}`, () =>
     expectFindings(agentFindings({ ...agent, ...differs }, LEASE_PROFILES.default), expected));
+
+test('an agent whose lease is too short for any restart delay', () =>
+  expectFindings(agentFindings(agent, customTiming(700, 200)), [[/^warning .*not be back within/, /longer lease/]]));
 
 const guard: GuardFacts = { pid: 7, locked: true, realtime: true, oomExempt: true, old: undefined };
 const guardTable: readonly (readonly [string, Partial<GuardFacts>, ...Expected[]])[] = [
