@@ -8,6 +8,7 @@ import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { ClusterState, CoordinatorEvent, Outcome, Pause } from '../../../worker/decide/index.ts';
 import { deadIncarnations } from '../../../worker/decide/model/records.ts';
+import { reconnectMs } from '../../../worker/decide/power/demand.ts';
 import type { Agent } from '../agent.ts';
 import type { Host } from '../host.ts';
 import { fencesPower } from './layout.ts';
@@ -15,7 +16,6 @@ import { MASS_LOSS_MS } from './liveness.ts';
 import type { Rack, Wiring } from './rack.ts';
 
 const MAX_ATTEMPTS = 3;
-const MIN_REFUTATION_MS = 8_000;
 /** A host's clock starts up to this long before its agent. */
 const BOOT_MS = 20_000;
 
@@ -190,11 +190,11 @@ export class PowerReferee {
     }
   }
 
-  /** F4. Without an earlier report of the incarnation, the coordinator cannot recognise one that was long delayed. */
-  #checkRefutation({ durable }: ClusterState, { node, id, incarnation }: Report, via: string): void {
-    const device = durable.nodes[node]?.power?.devices[via];
+  /** F4. The coordinator recognises a long-delayed report only by the last report of its incarnation. */
+  #checkRefutation(state: ClusterState, { node, id, incarnation }: Report, via: string): void {
+    const device = state.durable.nodes[node]?.power?.devices[via];
     const delayMs = this.#world.now - (this.#reports.get(`${node} ${id}`)?.sentAt ?? this.#world.now);
-    if (device?.offAt?.incarnation !== incarnation && delayMs >= atLeast(MIN_REFUTATION_MS)) return;
+    if (device?.offAt?.incarnation !== incarnation && delayMs >= atLeast(2 * reconnectMs(state))) return;
     if (this.#rack.wiringOf(device?.entry)?.hasMisread === false)
       this.#world.violated(`the device of ${via} for ${node} is refuted, but never read off while that node had power`);
   }
