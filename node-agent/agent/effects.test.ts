@@ -59,8 +59,8 @@ test('a failure is reported with the release, also if the guard disarms the leas
 });
 
 test('a lease that the guard keeps for a reset counts as a failed stop only once that reset is overdue', async () => {
-  const stopFailed = async (leftMs: number, { needsReset = false, isResetDue = false }) => {
-    const { effects } = setUp({ epoch: 3, deadlineMs: bootMs() + leftMs, phase: 'lost' }, [], needsReset, {
+  const stopFailed = async (leftMs: number, { needsReset = false, isResetDue = false }, rest?) => {
+    const { effects } = setUp({ epoch: 3, deadlineMs: bootMs() + leftMs, phase: 'lost', rest }, [], needsReset, {
       guardedLeases: {
         close: async () => ({ is: 'held', what: 'a reason', isResetDue }),
         needsReset: () => needsReset,
@@ -73,6 +73,9 @@ test('a lease that the guard keeps for a reset counts as a failed stop only once
   for (const reset of [{ needsReset: true }, { isResetDue: true }])
     deepEqual([await stopFailed(600_000, reset), await stopFailed(-1, reset)], [false, true]);
   deepEqual(await stopFailed(600_000, {}), true);
+  const endMs = bootMs() + 600_000;
+  const pause = { pausedUntilMs: endMs, askedMs: endMs, guardMs: endMs, isConfirmed: true };
+  deepEqual(await stopFailed(-1, { isResetDue: true }, pause), false);
 });
 
 describe('a lease of which only stop commands remain', () => {

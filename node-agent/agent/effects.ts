@@ -7,15 +7,16 @@ import { MAX_GROUPS } from '../../schemas/limits.ts';
 import type { OrphanReport, Release } from '../../schemas/wire/report.ts';
 import type { Groups } from '../groups/index.ts';
 import { GuardError } from '../guard/index.ts';
-import type {
-  Announcer,
-  Closing,
-  GuardedLeases,
-  KeepEffect,
-  KeepEvent,
-  KeepState,
-  SeenEpochs,
-  Stuck,
+import {
+  type Announcer,
+  type Closing,
+  type GuardedLeases,
+  type KeepEffect,
+  type KeepEvent,
+  type KeepState,
+  lastsUntil,
+  type SeenEpochs,
+  type Stuck,
 } from '../leases/index.ts';
 import type { Lan } from '../peers/index.ts';
 import { type Clock, type Log, type Timer, textOf } from '../system/index.ts';
@@ -281,7 +282,8 @@ export class Effects {
     const { guardedLeases, keep, clock } = this.#deps;
     // needsReset ignores stopped resources, whereas the guard keeps the mode that they required
     const isPending = this.#held.get(group)?.isResetDue === true || guardedLeases.needsReset(group);
-    return isPending && clock.bootMs() < (keep().leases[group]?.deadlineMs ?? 0);
+    const lease = keep().leases[group];
+    return isPending && lease !== undefined && clock.bootMs() < lastsUntil(lease);
   }
 
   /** With a lease, the guard will fence the group. Without one, the node refuses the group and reports why. */
