@@ -332,6 +332,19 @@ describe('a group that has failed here', () => {
     equal(node.report(), 'running by 1');
   });
 
+  for (const onFail of ['move', 'stop'] as const)
+    it(`counts as stopped during a stop order, so that a drain completes (onFail: ${onFail})`, async () => {
+      const node = await running(service('haproxy', { onFail }));
+      node.running.clear();
+      await node.clock.pass(20_000);
+      equal(node.report(), 'failed by 1');
+      await node.order({ order: 'stop' });
+      await node.clock.pass(600_000);
+      deepEqual([node.done, node.report()], [['stop haproxy'], 'stopped by 1']);
+      await node.order();
+      equal(node.report(), onFail === 'stop' ? 'failed by 1' : 'running by 1');
+    });
+
   it('is adopted if it is started externally', async () => {
     const node = await running(service('haproxy', { onFail: 'stop' }));
     node.running.clear();

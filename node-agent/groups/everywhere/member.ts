@@ -185,9 +185,11 @@ export class Member {
     if (this.#isIncomplete && report.resources.length < this.#inForce.resources.length) return undefined;
     if (!this.#isKnown && report.resources.some(({ state }) => state === 'unknown')) return undefined;
     this.#isKnown = true;
-    const { cleanups } = this.#orders;
+    const { order, cleanups } = this.#orders;
     return {
       ...report,
+      // a failed group is down, and is not retried under a stop order
+      ...(report.state === 'failed' && order === 'stop' ? { state: 'stopped' } : {}),
       ...(report.state === 'held' && cleanups !== undefined ? { cleanups } : {}),
       ...((this.#restarts ?? 0) === 0 ? {} : { restarts: this.#restarts }),
       ...(this.#waits ? { waits: true } : {}),
