@@ -45,13 +45,22 @@ function refuse(code: GuardErrorCode, why: string = code): never {
   throw new GuardError(code, why);
 }
 
+/** The address that stands for a resource. Only the id `ip` names different resources in different groups. */
+export function addressOf(group: string, resource: string): string {
+  return resource === 'ip' ? `ip@${group}` : resource;
+}
+
+export function resourceAt(address: string): string {
+  return address.split(/[@/]/)[0] ?? '';
+}
+
 /** The holding that represents a resource in the guard. */
-export function holdingOf(resource: string): Holding {
-  return { kind: 'vip', interface: 'eth0', address: `${resource}/32` };
+export function holdingOf(group: string, resource: string): Holding {
+  return { kind: 'vip', interface: 'eth0', address: `${addressOf(group, resource)}/32` };
 }
 
 function resourceOf(holding: Holding): string {
-  return holding.kind === 'vip' ? (holding.address.split('/')[0] ?? '') : '';
+  return holding.kind === 'vip' ? resourceAt(holding.address) : '';
 }
 
 export class Guard {
@@ -210,7 +219,7 @@ export class Guard {
         fireAtMs,
         voters,
         ...(rest.deadlineMs === 0 ? {} : { renewedMs: renewed.deadlineMs }),
-        holdings: this.#host.holdings(group).map(holdingOf),
+        holdings: this.#host.holdings(group).map((resource) => holdingOf(group, resource)),
       };
       if (firedAtMs === undefined) return [group, { ...known, state: 'armed' }];
       return [group, { ...known, state: 'fired', firedAtMs, latenessUs: 0, clean: known.holdings.length === 0 }];

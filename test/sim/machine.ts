@@ -19,6 +19,7 @@ import { INSTANCE } from './databases/kind.ts';
 import { databaseResource } from './databases/resources.ts';
 import { SimulatedDrbd } from './drbd/resource.ts';
 import { DRBD_RESOURCE, PLAIN_AGENT, SCRIPTS, VOLUME, VOLUME_AGENT } from './features.ts';
+import { addressOf, resourceAt } from './guard.ts';
 import { GuardConnection } from './guard-connection.ts';
 import type { Host } from './host.ts';
 import { SimulatedPeers } from './peers.ts';
@@ -69,7 +70,7 @@ export function machineOf(agent: Agent): Machine {
         process.answer(() => {
           const isBusy = host.troubles.volumeIsBusy && address === VOLUME;
           if (isBusy || host.world.random.chance(0.3)) return { ok: false, reason: 'it stays' };
-          for (const group of groupsWith(host, address)) host.world.referee.down(group, address, host.name);
+          for (const group of groupsWith(host, address)) host.world.referee.down(group, resourceAt(address), host.name);
           return { ok: true };
         }),
     },
@@ -182,12 +183,15 @@ function policyOf({ refuses, workloads }: Host): Policy {
 }
 
 /** The groups that have this resource up on this host. */
-function groupsWith({ world, name }: Host, resource: string): string[] {
-  return world.referee.groups.filter((group) => world.referee.isUp(group, resource, name));
+function groupsWith({ world, name }: Host, address: string): string[] {
+  const id = resourceAt(address);
+  return world.referee.groups.filter(
+    (group) => addressOf(group, id) === address && world.referee.isUp(group, id, name),
+  );
 }
 
-function interfacesWith(host: Host, resource: string) {
-  if (groupsWith(host, resource).length === 0) return [];
-  const address = { family: 4, address: resource, prefixLength: 32, finite: true, marked: true } as const;
-  return [{ name: 'eth0', up: true, loopback: false, neighbours: true, addresses: [address] }];
+function interfacesWith(host: Host, address: string) {
+  if (groupsWith(host, address).length === 0) return [];
+  const entry = { family: 4, address, prefixLength: 32, finite: true, marked: true } as const;
+  return [{ name: 'eth0', up: true, loopback: false, neighbours: true, addresses: [entry] }];
 }

@@ -55,7 +55,7 @@ export class SimulatedResource implements Resource {
   }
 
   holdings(): Promise<readonly Holding[]> {
-    return Promise.resolve([holdingOf(this.id)]);
+    return Promise.resolve([holdingOf(this.#group, this.id)]);
   }
 
   watch(): () => void {

@@ -3,6 +3,8 @@
  * state: during the work every group runs elsewhere and takes writes, and the slot ends only with a healthy node.
  */
 import { contains } from './databases/history.ts';
+import { repairInstances } from './databases/operator.ts';
+import { LOCK } from './databases/pgsql.ts';
 import type { Faults } from './faults/faults.ts';
 import { acquireSlot, POLL_MS, slotOf } from './faults/slot.ts';
 import type { Host } from './host.ts';
@@ -18,11 +20,14 @@ export class Roll {
   readonly #faults: Faults;
   readonly #onEnd: () => void;
   readonly #pending: Set<Host>;
+  /** Hosts whose database instance had crashed as the primary before the roll. No other instance is repaired. */
+  readonly #crashed: readonly Host[];
 
   constructor(faults: Faults, onEnd: () => void) {
     this.#faults = faults;
     this.#onEnd = onEnd;
     this.#pending = new Set(faults.cluster.hosts);
+    this.#crashed = faults.cluster.hosts.filter(({ server }) => server?.state === 'down' && server.files.has(LOCK));
   }
 
   begin(): void {
@@ -82,7 +87,10 @@ export class Roll {
       host.powerOn();
       this.#faults.act({ type: 'slot-release', node: host.node, id, result: 'done' });
       this.#when(
-        () => slotOf(cluster, host, id) === undefined,
+        () => {
+          if (database !== undefined && this.#crashed.includes(host)) repairInstances(database);
+          return slotOf(cluster, host, id) === undefined;
+        },
         () => {
           const isProbed = host.version === 'new' && database?.primary?.host.version === 'new';
           const lags =

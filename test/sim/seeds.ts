@@ -219,4 +219,15 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 423,
     edited: true,
   },
+  {
+    bug: 'the simulator took the addresses of two groups for one, and removed both with an orphan',
+    seed: 44_800_033,
+    power: true,
+  },
+  {
+    bug: 'a failed instance of an everywhere group never counted as stopped, and blocked the drain of its node',
+    seed: 44_800_318,
+    database: true,
+    power: true,
+  },
 ];
