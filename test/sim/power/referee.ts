@@ -43,6 +43,8 @@ interface Arrival extends SentReport {
   readonly wall: number;
   readonly at: number;
   readonly isAccepted: boolean;
+  /** The last report of an agent that exits, after which its node is lost at once. */
+  readonly isFinal: boolean;
 }
 
 interface HeldOrder {
@@ -161,7 +163,8 @@ export class PowerReferee {
     const isRecent = (arrival: Arrival | undefined): arrival is Arrival =>
       arrival !== undefined && Math.max(now - arrival.wall, this.#world.now - arrival.at) < atLeast(validMs);
     const own = arrivalOf(node);
-    if (isRecent(own) && own.host === wiring.controls.host && !own.agent.process.dead) return 'it reports';
+    if (isRecent(own) && own.host === wiring.controls.host && !own.isFinal && !own.agent.process.dead)
+      return 'it reports';
     const witness = Object.keys(durable.nodes)
       .filter((peer) => volatile.nodes[peer]?.ended === null && durable.nodes[peer]?.removed === false)
       .map(arrivalOf)
@@ -229,7 +232,7 @@ export class PowerReferee {
     const key = `${volatile.instance} ${report.node}`;
     const sent = this.#reports.get(`${report.node} ${report.id}`);
     if (sent !== undefined && sent.sentAt >= (this.#arrivals.get(key)?.sentAt ?? 0))
-      this.#arrivals.set(key, { ...sent, wall, at: this.#world.now, isAccepted });
+      this.#arrivals.set(key, { ...sent, wall, at: this.#world.now, isAccepted, isFinal: report.retiring === true });
     if (volatile.nodes[report.node]?.leftovers.some(({ stopFailed }) => stopFailed) !== true)
       this.#failures.delete(key);
     if (this.#world.now - (this.#reportedAt.get(report.node) ?? 0) >= atLeast(report.leaseMs))
