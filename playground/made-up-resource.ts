@@ -57,7 +57,7 @@ export class MadeUpResource implements Resource {
   }
 
   async holdings(): Promise<readonly Holding[]> {
-    return this.#everywhere ? [] : [holdingOf(this.id)];
+    return this.#everywhere ? [] : [holdingOf(this.#group, this.id)];
   }
 
   watch(changed: (what: string) => void): () => void {
