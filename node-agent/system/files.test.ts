@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { FileWriteError, whyUnwritable, writeFileDurably } from './files.ts';
+import { FileWriteError, removeFileDurably, whyUnwritable, writeFileDurably } from './files.ts';
 import { notRoot } from './testing/system.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-files-'));
@@ -23,6 +23,14 @@ test('the last of many concurrent writes wins', async () => {
   const path = join(directory, 'many');
   await Promise.all(Array.from({ length: 30 }, (_, n) => writeFileDurably(path, `number ${n}`)));
   assert.equal(readFileSync(path, 'utf8'), 'number 29');
+});
+
+test('a removal takes effect in order with the writes, and tolerates a missing file', async () => {
+  const path = join(directory, 'removed');
+  await Promise.all([writeFileDurably(path, 'old'), removeFileDurably(path)]);
+  assert.equal(existsSync(path), false);
+  await Promise.all([removeFileDurably(path), writeFileDurably(path, 'new')]);
+  assert.equal(readFileSync(path, 'utf8'), 'new');
 });
 
 test('a partial file left by a power cut is overwritten', async () => {

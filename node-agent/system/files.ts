@@ -46,15 +46,27 @@ const pending = new Map<string, Promise<void>>();
  * @throws {FileWriteError}
  */
 export function writeFileDurably(path: string, content: string | Uint8Array, mode = 0o600): Promise<void> {
+  return enqueue(path, (absolute) => replace(absolute, content, mode));
+}
+
+/** Removes a file, if it exists, in order with the writes to its path. Works on a full disk. */
+export function removeFileDurably(path: string): Promise<void> {
+  return enqueue(path, async (absolute) => {
+    await rm(absolute, { force: true });
+    await syncDirectory(dirname(absolute));
+  });
+}
+
+function enqueue(path: string, change: (absolute: string) => Promise<void>): Promise<void> {
   const key = resolve(path);
   const before = pending.get(key) ?? Promise.resolve();
-  const write = before.catch(() => undefined).then(() => replace(key, content, mode));
-  pending.set(key, write);
+  const done = before.catch(() => undefined).then(() => change(key));
+  pending.set(key, done);
   const forget = () => {
-    if (pending.get(key) === write) pending.delete(key);
+    if (pending.get(key) === done) pending.delete(key);
   };
-  write.then(forget, forget);
-  return write;
+  done.then(forget, forget);
+  return done;
 }
 
 async function replace(path: string, content: string | Uint8Array, mode: number): Promise<void> {

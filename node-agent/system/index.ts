@@ -32,7 +32,15 @@ export { DbusError } from './dbus.ts';
 export { diskIds } from './disk-identity.ts';
 export { type Family, familyOf, installCommand, packageCommand } from './distribution.ts';
 export { errnoOf, ignoring, textOf, tolerating } from './errors.ts';
-export { FileWriteError, readIfThere, syncDirectory, watchForFile, whyUnwritable, writeFileDurably } from './files.ts';
+export {
+  FileWriteError,
+  readIfThere,
+  removeFileDurably,
+  syncDirectory,
+  watchForFile,
+  whyUnwritable,
+  writeFileDurably,
+} from './files.ts';
 export { type Followed, followLines } from './follow.ts';
 export { connectInTime, readAnswer } from './http.ts';
 export { journalLog } from './journal-log.ts';

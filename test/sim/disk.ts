@@ -17,6 +17,10 @@ export class HostDisk {
     this.#files.set(path, text);
   }
 
+  remove(path: string): void {
+    this.#files.delete(path);
+  }
+
   /** A snapshot of the disk. */
   copy(): HostDisk {
     const copy = new HostDisk();
@@ -41,7 +45,7 @@ export class HostDisk {
 interface DiskFaults {
   /** The maximum duration of a write. */
   readonly persistMs: number;
-  /** The disk is full or read-only. */
+  /** The disk is full: writes fail, removals succeed. */
   readonly diskFails: boolean;
 }
 

@@ -230,4 +230,9 @@ export const FAILED: readonly FailedSeed[] = [
     database: true,
     power: true,
   },
+  {
+    bug: 'a Redis standby with a full disk kept an outdated view, and followed a former primary after a reboot',
+    seed: 45_000_976,
+    database: true,
+  },
 ];

@@ -170,7 +170,11 @@ export class Alice {
       tools: '',
       calls: '',
       runtime: { read: () => texts.runtime, write: (runtime) => void Object.assign(texts, { runtime }) },
-      durable: { read: () => texts.durable, write: async (durable) => void Object.assign(texts, { durable }) },
+      durable: {
+        read: () => texts.durable,
+        write: async (durable) => void Object.assign(texts, { durable }),
+        remove: async () => void Object.assign(texts, { durable: '' }),
+      },
       listen: async (answer) => {
         this.answer = answer;
         return () => undefined;

@@ -15,7 +15,11 @@ export function instanceMachineOf(agent: Agent): InstanceMachine {
         tools: '',
         calls: '',
         runtime: { read: () => host.runtime.get(name) ?? '', write: (text) => void host.runtime.set(name, text) },
-        durable: { read: () => host.disk.read(name) ?? '', write: (text) => disk.write(name, text) },
+        durable: {
+          read: () => host.disk.read(name) ?? '',
+          write: (text) => disk.write(name, text),
+          remove: async () => host.disk.remove(name),
+        },
         async listen(answer) {
           agent.answerCall = answer;
           return () => {

@@ -41,10 +41,21 @@ export class DurableState {
     this.#text = text;
     this.#written = this.#file.write(text);
     this.#written.catch((error: unknown) => {
-      if (this.#text === text) this.#text = undefined;
       this.#log.warn(`the role of its instance could not be saved: ${textOf(error)}`);
+      if (this.#text !== text) return;
+      this.#text = undefined;
+      if (!wasPromoted) this.#discard();
     });
     return this.#written;
+  }
+
+  /** With an outdated view, a standby would follow a former primary after a reboot, unknown to the coordinator. */
+  #discard(): void {
+    this.#file
+      .remove()
+      .catch((error: unknown) =>
+        this.#log.warn(`the outdated role of its instance could not be removed: ${textOf(error)}`),
+      );
   }
 }
 

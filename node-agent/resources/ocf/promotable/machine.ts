@@ -2,7 +2,14 @@
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Cgroup, type Clock, systemClock, tolerating, writeFileDurably } from '../../../system/index.ts';
+import {
+  Cgroup,
+  type Clock,
+  removeFileDurably,
+  systemClock,
+  tolerating,
+  writeFileDurably,
+} from '../../../system/index.ts';
 import { STATE_DIRECTORY } from '../action.ts';
 import { type Call, installTools, serveCalls, type ToolResult } from './calls.ts';
 
@@ -17,7 +24,7 @@ export interface InstanceMachine {
 export interface InstanceFiles {
   /** Outlasts the agent, but not a boot. `read` returns an empty text where there is no file. */
   readonly runtime: { read(): string; write(text: string): void };
-  readonly durable: { read(): string; write(text: string): Promise<void> };
+  readonly durable: { read(): string; write(text: string): Promise<void>; remove(): Promise<void> };
   /** Directories of the tools, and of the pipes that carry their calls. */
   readonly tools: string;
   readonly calls: string;
@@ -43,7 +50,11 @@ export function instanceMachine(stateDir: string, runDir = STATE_DIRECTORY): Ins
       tools,
       calls,
       runtime: { read: reader(runtime), write: replace },
-      durable: { read: reader(durable), write: (text) => writeFileDurably(durable, text) },
+      durable: {
+        read: reader(durable),
+        write: (text) => writeFileDurably(durable, text),
+        remove: () => removeFileDurably(durable),
+      },
       listen: (answer) => serveCalls(calls, answer),
     };
   }
