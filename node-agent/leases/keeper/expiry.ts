@@ -287,7 +287,7 @@ export function onStuck(state: KeepState, group: string, nowMs: number): KeepOut
   const lease = state.leases[group];
   if (lease === undefined) return nothing(state);
   const lost = lose(state, group, 'a resource could not be stopped', nowMs); // mutant: stop-at-deadline/stuck
-  return { ...lost, state: withLease(lost.state, group, { ...lease, phase: 'stuck' }) };
+  return { ...lost, state: withLease(lost.state, group, { ...(lost.state.leases[group] ?? lease), phase: 'stuck' }) };
 }
 
 /**

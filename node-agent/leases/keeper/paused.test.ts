@@ -5,6 +5,7 @@ import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { Keeper, renewed } from '../testing/keeper.ts';
 import { stopInstant } from './expiry.ts';
 import { nextDue } from './keeper.ts';
+import { lastsUntil } from './paused.ts';
 
 const { leaseMs, stopMs } = LEASE_PROFILES.default;
 const HOUR = 3_600_000;
@@ -97,6 +98,17 @@ describe('the lease of a paused group', () => {
       ['pet', 'rest', 'lost', 'stop'],
       'the guard gets the time of the stop before it hears that the pause is over',
     );
+  });
+
+  test('loses its extension when a stop fails, as it does in the guard', () => {
+    const keeper = owner();
+    paused(keeper);
+    cutOffFor(keeper, HOUR / 2);
+    keeper.does({ type: 'stuck', group: 'db' });
+    deepEqual(extensions(keeper), [{ kind: 'rest', group: 'db', epoch: 1, deadlineMs: 0, fireMs: 0 }]);
+    guardHas(keeper, 0);
+    equal(keeper.lease?.phase, 'stuck');
+    equal(lastsUntil(keeper.lease ?? fail()) - keeper.now, stopMs);
   });
 
   test('expires as usual after the pause, but reports its extension until the guard confirms the end', () => {
