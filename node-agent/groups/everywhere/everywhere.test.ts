@@ -345,6 +345,22 @@ describe('a group that has failed here', () => {
       equal(node.report(), onFail === 'stop' ? 'failed by 1' : 'running by 1');
     });
 
+  it('is reported as failed again after a drain during which its agent restarted', async () => {
+    const node = await running(service('haproxy', { onFail: 'stop' }));
+    node.running.clear();
+    await node.clock.pass(20_000);
+    await node.order({ order: 'stop' });
+    await node.restart();
+    await node.order({ order: 'stop' });
+    equal(node.report(), 'stopped by 1');
+    node.events = [];
+    await node.order();
+    await node.clock.pass(600_000);
+    deepEqual([node.done, node.report(), node.events], [[], 'failed by 1', []]);
+    await node.order({ cleanups: 1 });
+    equal(node.report(), 'running by 1');
+  });
+
   it('is adopted if it is started externally', async () => {
     const node = await running(service('haproxy', { onFail: 'stop' }));
     node.running.clear();

@@ -222,6 +222,12 @@ export class Member {
     return this.#failure?.untilMs === Number.POSITIVE_INFINITY;
   }
 
+  /** True if the group should run, and this agent has either not probed it yet or has only stopped it. */
+  get #isFailureUnreported(): boolean {
+    if (!this.#seen) return this.#order === 'run';
+    return this.#order !== 'stop' && this.group.isDown && this.group.report().state === 'stopped';
+  }
+
   get #isBackingOff(): boolean {
     return this.#failure !== undefined && this.#clock.bootMs() < this.#failure.untilMs;
   }
@@ -245,7 +251,7 @@ export class Member {
     const mayRun =
       order !== 'stop' || (this.#exclusion === 'unfit' && this.#orders.order !== 'stop' && !this.#isEnding);
     group.tolerate(mayRun ? 'unowned' : undefined);
-    if (!this.#seen && this.#failure !== undefined && this.#staysDown && order === 'run') {
+    if (this.#failure !== undefined && this.#staysDown && this.#isFailureUnreported) {
       // restore the previous agent's failure; if the group runs by now, it is adopted below
       this.#seen = true;
       const { resource, reason } = this.#failure;
