@@ -88,7 +88,7 @@ export class Roll {
       this.#faults.act({ type: 'slot-release', node: host.node, id, result: 'done' });
       this.#when(
         () => {
-          if (database !== undefined && this.#crashed.includes(host)) repairInstances(database);
+          if (database !== undefined && this.#crashed.includes(host)) repairInstances(database, this.#crashed);
           return slotOf(cluster, host, id) === undefined;
         },
         () => {

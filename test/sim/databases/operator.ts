@@ -4,6 +4,7 @@ import { statusOf } from '../../../worker/decide/cluster-status.ts';
 import { instanceNodes, isReporting, isRunning } from '../../../worker/decide/leases/role-presence.ts';
 import { isDatabase, primaryOf } from '../../../worker/decide/model/databases.ts';
 import { DATA } from '../features.ts';
+import type { Host } from '../host.ts';
 import type { Database } from './database.ts';
 import { contains } from './history.ts';
 import { LOCK } from './pgsql.ts';
@@ -55,11 +56,11 @@ function instanceFaults({ cluster: { coordinator, world } }: Database): Map<stri
   return faults;
 }
 
-/** Repairs the instances that `status` names. */
-export function repairInstances(database: Database): void {
+/** Repairs the instances that `status` names. @param hosts restricts the repair to these. */
+export function repairInstances(database: Database, hosts?: readonly Host[]): void {
   const { servers, cluster, primary } = database;
   const faults = instanceFaults(database);
-  for (const server of servers.filter(({ host }) => host.powered && !host.asleep)) {
+  for (const server of servers.filter(({ host }) => host.powered && !host.asleep && (hosts?.includes(host) ?? true))) {
     const fault = faults.get(server.name);
     // the log of PostgreSQL says that the timelines have forked
     const hasForked =
