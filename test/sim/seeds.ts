@@ -235,4 +235,22 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 45_000_976,
     database: true,
   },
+  {
+    bug: 'the referee forbade fencing a node that has the maintenance slot, also after a failed stop',
+    seed: 46_000_093,
+    database: true,
+    power: true,
+    workloads: true,
+  },
+  {
+    bug: 'the referee knew no lease for a virtual machine whose start completed after `holdfast leave`',
+    seed: 46_000_309,
+    workloads: true,
+  },
+  {
+    bug: 'the referee allowed no refutation by a delayed report of the executor',
+    seed: 46_000_392,
+    power: true,
+    workloads: true,
+  },
 ];

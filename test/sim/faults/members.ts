@@ -59,7 +59,10 @@ function leave({ cluster }: Faults, host: Host, left: () => void): void {
     if (isOver) return;
     isOver = true;
     if (isStored && host.hasLeft && host.guard === guard && !host.asleep) {
-      for (const group of [...guard.groups.keys()]) guard.abandon(group);
+      for (const [group, { epoch }] of [...guard.groups]) {
+        host.workloads?.abandoned.set(group, { epoch, incarnation: guard.incarnation });
+        guard.abandon(group);
+      }
       host.loseGuard();
       world.count('left with groups running');
       left();

@@ -69,6 +69,8 @@ export class PowerReferee {
   readonly #reportedAt = new Map<string, number>();
   /** The nodes that have been silent for L since their latest order. */
   readonly #fellSilent = new Set<string>();
+  /** The policy entries for which a report that read off was delayed by L. */
+  readonly #lateReadings = new Set<string>();
   /** Counts the automatic orders. */
   orders = 0;
   /** Called when an agent sends a report. */
@@ -146,8 +148,7 @@ export class PowerReferee {
     const wiring = this.#rack.wiringOf(order.entry);
     if (wiring === undefined || !this.#rack.isCorrect(wiring)) return 'the device is miswired';
     const isActive = (pause: Pause | null | undefined) => pause != null && now < pause.until;
-    if (isActive(durable.nodes[node]?.maintenance) || durable.nodes[node]?.slot !== undefined)
-      return 'it is in maintenance';
+    if (isActive(durable.nodes[node]?.maintenance)) return 'it is in maintenance';
     const groups = Object.values(durable.groups);
     if (groups.some(({ lease, pause }) => lease?.owner === node && !lease.released && isActive(pause)))
       return 'it has a paused group';
@@ -160,6 +161,7 @@ export class PowerReferee {
         ? undefined
         : 'no stop has failed that allows it';
     }
+    if (durable.nodes[node]?.slot !== undefined) return 'it has the maintenance slot';
     const isRecent = (arrival: Arrival | undefined): arrival is Arrival =>
       arrival !== undefined && Math.max(now - arrival.wall, this.#world.now - arrival.at) < atLeast(validMs);
     const own = arrivalOf(node);
@@ -198,7 +200,8 @@ export class PowerReferee {
     const device = state.durable.nodes[node]?.power?.devices[via];
     const delayMs = this.#world.now - (this.#reports.get(`${node} ${id}`)?.sentAt ?? this.#world.now);
     if (device?.offAt?.incarnation !== incarnation && delayMs >= atLeast(2 * reconnectMs(state))) return;
-    if (this.#rack.wiringOf(device?.entry)?.hasMisread === false)
+    if (device === undefined || this.#lateReadings.has(device.entry)) return;
+    if (this.#rack.wiringOf(device.entry)?.hasMisread === false)
       this.#world.violated(`the device of ${via} for ${node} is refuted, but never read off while that node had power`);
   }
 
@@ -238,9 +241,12 @@ export class PowerReferee {
     if (this.#world.now - (this.#reportedAt.get(report.node) ?? 0) >= atLeast(report.leaseMs))
       this.#fellSilent.add(report.node);
     this.#reportedAt.set(report.node, this.#world.now);
-    for (const { node, state } of report.devices ?? [])
-      if (state === 'off' && durable.nodes[node]?.power?.devices[report.node]?.state === 'on')
+    const isLate = sent !== undefined && this.#world.now - sent.sentAt >= atLeast(report.leaseMs);
+    for (const { node, entry } of report.devices?.filter(({ state }) => state === 'off') ?? []) {
+      if (isLate) this.#lateReadings.add(entry);
+      if (durable.nodes[node]?.power?.devices[report.node]?.state === 'on')
         this.#failures.delete(`${volatile.instance} ${node}`);
+    }
     if (report.fenced === undefined) return;
     const orders = Object.values(durable.nodes).map(({ power }) => power?.order);
     if (!orders.some((order) => order?.id === report.fenced?.id && order?.phase === 'ordered'))

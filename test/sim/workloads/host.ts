@@ -26,6 +26,8 @@ export class HostWorkloads {
   readonly groupOf = new WeakMap<Task, string>();
   /** The group in which each workload is up. */
   readonly #upIn = new Map<string, string>();
+  /** The leases that `holdfast leave` has abandoned. A runtime may still complete a start that was requested under one. */
+  readonly abandoned = new Map<string, { readonly epoch: number; readonly incarnation: string }>();
 
   constructor(host: Host, layout: WorkloadLayout) {
     const { world } = host;
@@ -96,6 +98,7 @@ export class HostWorkloads {
   powerOff(): void {
     for (const { daemon } of this.runtimes) daemon.exit();
     this.kernel.powerOff();
+    this.abandoned.clear();
   }
 
   heal(): void {
@@ -168,8 +171,9 @@ export class HostWorkloads {
     }
     if (group === undefined) return;
     const guard = this.host.guard?.groups.has(group) === true ? this.host.guard : agent?.guard;
-    const armed = guard?.groups.get(group)?.epoch;
-    const incarnation = guard?.incarnation ?? agent?.keep?.incarnation ?? '';
+    const abandoned = this.abandoned.get(group);
+    const armed = abandoned?.epoch ?? guard?.groups.get(group)?.epoch;
+    const incarnation = abandoned?.incarnation ?? guard?.incarnation ?? agent?.keep?.incarnation ?? '';
     this.#upIn.set(workload, group);
     world.startOrder.up(group, workload);
     world.ownership.started(group, workload, host);

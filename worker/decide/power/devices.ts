@@ -158,7 +158,7 @@ function deviceAfter(
 function beganAfterBoot(state: ClusterState, node: string, via: string, probedMs: number): boolean {
   const [target, executor] = [liveNode(state, node), liveNode(state, via)];
   if (target?.firstSeenAt === undefined || executor?.firstSeenAt === undefined) return false;
-  // a report that is late by more than L makes its node lost, which resets `firstSeenAt`
+  // a sudden delay of more than L makes the executor lost, which resets `firstSeenAt`
   const earliest = executor.lastSeenAt - (executor.sentMs - probedMs) - timingOf(state).leaseMs;
   return earliest > Math.max(target.firstSeenAt, executor.firstSeenAt);
 }
