@@ -253,4 +253,9 @@ export const FAILED: readonly FailedSeed[] = [
     power: true,
     workloads: true,
   },
+  {
+    bug: 'the simulator expected a group to start although a node in maintenance had an orphan of it',
+    seed: 46_000_934,
+    workloads: true,
+  },
 ];
