@@ -3,6 +3,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { joinCluster } from '../../node-agent/link/index.ts';
 import { testCluster } from '../../node-agent/link/testing/cluster.ts';
 import { EXIT } from '../exit.ts';
 import { unitsArePackaged } from '../machine/packaged.ts';
@@ -18,8 +19,8 @@ function stateDir(t: TestContext): string {
   return directory;
 }
 
-function attempt(state: string, env: Record<string, string>) {
-  const args = ['join', NOWHERE, '--name', 'alice', '--token-file', '-', '--state-dir', state];
+function attempt(state: string, env: Record<string, string>, ...options: string[]) {
+  const args = ['join', NOWHERE, '--name', 'alice', '--token-file', '-', '--state-dir', state, ...options];
   return ran(args, { env, stdin: `${TOKEN}\n` });
 }
 
@@ -33,6 +34,25 @@ test('a join without a reachable coordinator keeps the token usable and leaves n
     /https:\/\/127\.0\.0\.1:1 cannot be reached: nothing listens there\.\nNext: .*the token has not been used\n$/,
   );
   deepEqual(readdirSync(state), ['node.key']);
+});
+
+test('a repeated join without a reachable coordinator warns that the node may have been removed', async (t) => {
+  const state = stateDir(t);
+  await joinCluster({
+    stateDir: state,
+    url: new URL('/', NOWHERE).href,
+    cluster: 'shop',
+    node: 'alice',
+    token: TOKEN,
+    policy: '',
+    reset: { text: '', chosen: false },
+    enrol: async (body) => testCluster.enrolled(body),
+  });
+  const { exit, out, err } = await attempt(state, {}, '--json');
+  equal(exit, 0, err);
+  const { outcome, unconfirmed } = JSON.parse(out);
+  deepEqual([outcome, unconfirmed], ['already-joined', 'nothing listens there']);
+  match(err, /warning: the coordinator has not confirmed .*; if alice was removed, run the same join again/);
 });
 
 test('a failed join on a machine with a proxy notes that the proxy is not used', async (t) => {

@@ -108,6 +108,11 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
     );
   if (await isCoordinatorLocal(client))
     io.note(`${io.paint('red', 'warning:')} ${placeWarnings({ node }).join()}\n  ${ANOTHER_PLACE}`);
+  const unconfirmed = result.outcome === 'already-joined' ? result.unconfirmed : undefined;
+  if (unconfirmed !== undefined)
+    io.note(
+      `${io.paint('red', 'warning:')} the coordinator has not confirmed this membership (${unconfirmed}); if ${node} was removed, run the same join again`,
+    );
   if (result.outcome === 'already-joined') {
     if (lan !== undefined && !sameLan(lan, result.identity.lan))
       skip('--lan-address', `to change it, edit \`lan\` in ${nodeFile} and restart the agent`);
@@ -133,7 +138,8 @@ async function join(setting: Setting, words: readonly string[], options: JoinOpt
   if (setting.json) {
     const agent = unit === undefined ? {} : { agent: unit.outcome };
     const changed = outcome === 'joined' || isExtended;
-    printJson(io, { schema: 'holdfast/joined/v1', cluster, node, stateDir, outcome, changed, notApplied, ...agent });
+    const joined = { cluster, node, stateDir, outcome, changed, notApplied, unconfirmed };
+    printJson(io, { schema: 'holdfast/joined/v1', ...joined, ...agent });
   }
   io.note(whatNext(unit, stateDir, guardArguments(reset)));
 }
@@ -239,6 +245,7 @@ listens on UDP port ${PEER_PORT} of every address, or where --lan-address says; 
 Only those promises need the port.
 
 The command can be repeated. --allow then adds to the existing policy, as \`holdfast policy allow\` does.
+If the coordinator is unreachable, a repeated join succeeds with a warning, because it cannot detect that the node was removed.
 
 A Cloudflare Access service token in CF_ACCESS_CLIENT_ID and CF_ACCESS_CLIENT_SECRET is saved for the agent.
 

@@ -209,9 +209,14 @@ export interface JoinRequest {
   readonly enrol: (body: Enrolment) => Promise<Enrolled>;
 }
 
-export type JoinOutcome =
-  | { readonly outcome: 'joined'; readonly policy: 'written' | 'kept' }
-  | { readonly outcome: 'already-joined'; readonly identity: Identity };
+export type JoinOutcome = { readonly outcome: 'joined'; readonly policy: 'written' | 'kept' } | AlreadyJoined;
+
+interface AlreadyJoined {
+  readonly outcome: 'already-joined';
+  readonly identity: Identity;
+  /** Why the coordinator has not confirmed the membership. The node may have been removed. */
+  readonly unconfirmed?: string;
+}
 
 /**
  * Creates a key pair, enrols it and writes the node's files, so that a crash leaves a complete identity or none.
@@ -223,8 +228,8 @@ export async function joinCluster(request: JoinRequest): Promise<JoinOutcome> {
   const { stateDir, url, cluster, node } = request;
   const files = identityFiles(stateDir);
   const existing = await readNodeFile(stateDir);
-  const identity = existing === undefined ? undefined : await validIdentity(request, existing);
-  if (identity !== undefined) return { outcome: 'already-joined', identity };
+  const joined = existing && (await alreadyJoined(request, existing));
+  if (joined !== undefined) return joined;
   const fingerprint = fingerprintIn(request.token);
   if (fingerprint === undefined)
     throw new IdentityError(
@@ -264,7 +269,7 @@ export async function joinCluster(request: JoinRequest): Promise<JoinOutcome> {
 }
 
 /** @returns undefined if the identity is unusable or revoked, and may be replaced. @throws {IdentityError} */
-async function validIdentity(request: JoinRequest, existing: NodeFile): Promise<Identity | undefined> {
+async function alreadyJoined(request: JoinRequest, existing: NodeFile): Promise<AlreadyJoined | undefined> {
   const { stateDir, url, cluster, node } = request;
   const identity = await loadIdentity(stateDir).catch(ignoring(IdentityError));
   // an identity without its key is useless
@@ -281,7 +286,8 @@ async function validIdentity(request: JoinRequest, existing: NodeFile): Promise<
       'joined-elsewhere',
       `the server at ${existing.url} is not the cluster ${existing.cluster} that this machine has joined; if that is gone for good: ${forget}, and run the same join again`,
     );
-  if (same) return identity;
+  if (same)
+    return { outcome: 'already-joined', identity, ...(membership.is === 'unknown' && { unconfirmed: membership.why }) };
   const left =
     membership.is === 'unknown'
       ? `whether it still belongs there is not known (${membership.why}); if that cluster is gone for good: ${forget}`

@@ -139,7 +139,8 @@ export class Field {
       await this.switchOn(host);
       await this.cluster.product.enrol(host, { allow: SERVER_POLICY, ...(await this.#joinOptions(host)) });
       if (host === this.packaged) await host.mustExec(['systemctl', 'enable', '--quiet', '--now', 'holdfast.service']);
-      return true;
+      // without the coordinator, a join keeps the old identity
+      return (await this.cluster.status()).nodes[host.name]?.state !== 'removed';
     };
     await until(joined, { deadlineMs: 90_000, everyMs: 500, what: `${host.name} to join` });
   }
