@@ -11,12 +11,13 @@ import type { Reason } from '../../schemas/api/decisions.ts';
 import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import { CLAIM_TIMEOUT_MS } from '../../schemas/limits.ts';
 import { statusOf } from '../../worker/decide/cluster-status.ts';
-import type { ClusterState } from '../../worker/decide/index.ts';
 import { startHeldFor } from '../../worker/decide/instances/eligibility.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
 import { maintenance, startBlocker } from '../../worker/decide/leases/maintenance.ts';
 import { unfencedNodes } from '../../worker/decide/leases/power-off.ts';
 import { isDatabase } from '../../worker/decide/model/databases.ts';
+import type { ClusterState, GroupRecord } from '../../worker/decide/model/state.ts';
+import { alreadyRunning } from '../../worker/decide/placement/already-running.ts';
 import { waitReasons } from '../../worker/decide/status/group-state.ts';
 import type { Cluster } from './cluster.ts';
 import { isMember } from './membership.ts';
@@ -116,11 +117,12 @@ function excuses(cluster: Cluster, node: string, owner: string | undefined, reas
 }
 
 /** True if a node in maintenance or standby has an orphan of the group, which only an operator stops. */
-function hasUnmanagedOrphan({ coordinator }: Cluster, state: ClusterState, name: string): boolean {
+function hasUnmanagedOrphan(state: ClusterState, group: GroupRecord, now: number): boolean {
+  const hasOrphan = (node: string) =>
+    state.volatile.nodes[node]?.leftovers.some((orphan) => orphan.group === group.name) ||
+    alreadyRunning(state, group, node, now).length > 0;
   return Object.values(state.durable.nodes).some(
-    ({ name: node, mode }) =>
-      (mode === 'standby' || maintenance(state, node, coordinator.wall()) !== null) &&
-      state.volatile.nodes[node]?.leftovers.some(({ group }) => group === name),
+    ({ name, mode }) => (mode === 'standby' || maintenance(state, name, now) !== null) && hasOrphan(name),
   );
 }
 
@@ -146,7 +148,7 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
     return owner !== undefined && (cannotRelease(cluster, owner) || group.lease?.barred[owner] !== undefined)
       ? undefined
       : 'it was removed, but is still on record';
-  if (waitReasons(state, name, now).length > 0 || hasUnmanagedOrphan(cluster, state, name)) return undefined;
+  if (waitReasons(state, name, now).length > 0 || hasUnmanagedOrphan(state, group, now)) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && cannotRelease(cluster, owner)) return undefined;
   // `missedFencing` checks that no device could end this wait
   const unfenced = shown.powerFenced ? unfencedNodes(state, group) : [];

@@ -258,4 +258,10 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 46_000_934,
     workloads: true,
   },
+  {
+    bug: 'the simulator expected a first grant although the group already ran on a drained node',
+    seed: 46_001_601,
+    power: true,
+    workloads: true,
+  },
 ];
