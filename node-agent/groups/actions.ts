@@ -53,28 +53,29 @@ export class Actions {
         this.#act(
           slot,
           timeoutMs + OUTER_TIMEOUT_MARGIN_MS,
-          async (resource, signal) => {
+          async (resource, signal, cancelled) => {
             if (!this.#own(slot)) return { type: 'probed', key, probe: { state: 'stopped' } };
             const found = this.#unlessForeign(slot, await this.#probe(resource, effect.recurring, wasFailed, signal));
             const isHealthy = !effect.recurring || found.state === 'running';
             const probe = effect.recurring ? slot.healthCheck.judge(found) : found;
-            return { type: 'probed', key, probe, ...(isHealthy ? {} : await blockerOf(resource)) };
+            return { type: 'probed', key, probe, ...(isHealthy ? {} : await blockerOf(resource, cancelled)) };
           },
           (signal) => this.#inherit(key, slot, signal),
         );
         return;
       }
       case 'start':
-        this.#act(slot, timeoutMs + OUTER_TIMEOUT_MARGIN_MS, async (resource, signal) => {
+        this.#act(slot, timeoutMs + OUTER_TIMEOUT_MARGIN_MS, async (resource, signal, cancelled) => {
           if (!this.#own(slot)) return { type: 'elsewhere', key };
-          return { type: 'started', key, ...(await withBlocker(resource, this.#start(key, resource, signal))) };
+          const started = this.#start(key, resource, signal);
+          return { type: 'started', key, ...(await withBlocker(resource, started, cancelled)) };
         });
         return;
       case 'repair':
-        this.#act(slot, timeoutMs, async (resource, signal) => ({
+        this.#act(slot, timeoutMs, async (resource, signal, cancelled) => ({
           type: 'repaired',
           key,
-          ...(await withBlocker(resource, resource.repair?.(signal) ?? resource.start(signal))),
+          ...(await withBlocker(resource, resource.repair?.(signal) ?? resource.start(signal), cancelled)),
         }));
         return;
       case 'stop': {
@@ -125,11 +126,14 @@ export class Actions {
     await inherit?.({ key, resource: slot.resource, exclusiveKeys: slot.exclusiveKeys, signal, isWanted, own });
   }
 
-  /** Queues an action behind the previous one and applies its outcome. The timeout does not cover `first`. */
+  /**
+   * Queues an action behind the previous one and applies its outcome. The timeout does not cover `first`.
+   * @param action its `signal` fires at the timeout or a cancellation; `cancelled` only at a cancellation.
+   */
   #act(
     slot: Slot,
     timeoutMs: number,
-    action: (resource: Resource, signal: AbortSignal) => Promise<RunEvent>,
+    action: (resource: Resource, signal: AbortSignal, cancelled: AbortSignal) => Promise<RunEvent>,
     first?: (signal: AbortSignal) => Promise<void>,
   ): void {
     const { apply } = this.#options;
@@ -141,7 +145,7 @@ export class Actions {
       try {
         await first?.(controller.signal);
         if (slot.isEnded) return;
-        const outcome = await action(slot.resource, this.#limited(controller.signal, timeoutMs));
+        const outcome = await action(slot.resource, this.#limited(controller.signal, timeoutMs), controller.signal);
         if (!slot.isEnded) apply(outcome);
       } catch (error) {
         // A resource reports failures as outcomes. An exception is a bug, and must not pass for success.
@@ -210,12 +214,15 @@ export class Actions {
 async function withBlocker(
   resource: Resource,
   action: Promise<Outcome>,
+  cancelled: AbortSignal,
 ): Promise<{ readonly outcome: Outcome; readonly blocker?: string }> {
   const outcome = await action;
-  return { outcome, ...(outcome.ok ? {} : await blockerOf(resource)) };
+  return { outcome, ...(outcome.ok ? {} : await blockerOf(resource, cancelled)) };
 }
 
-async function blockerOf(resource: Resource): Promise<{ readonly blocker?: string }> {
-  const blocker = await resource.blocker?.().catch(() => undefined);
+/** A stop is queued behind a cancelled action, and must not wait for a runtime that hangs. */
+async function blockerOf(resource: Resource, cancelled: AbortSignal): Promise<{ readonly blocker?: string }> {
+  if (cancelled.aborted) return {};
+  const blocker = await Promise.race([resource.blocker?.().catch(() => undefined), aborted(cancelled)]);
   return blocker === undefined ? {} : { blocker: blocker.reason };
 }

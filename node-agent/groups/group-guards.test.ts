@@ -242,6 +242,25 @@ it('a stop waits until an aborted start has ended', async (t) => {
   ok(log.indexOf('force') > log.indexOf('started'), log.join());
 });
 
+for (const action of ['start', 'monitor'])
+  it(`a forced stop does not wait for the diagnosis of a failed ${action}`, async (t) => {
+    const { address, group, log, downs, state } = await setUp(t);
+    address.blocker = () => new Promise(() => log.push('blocker'));
+    const failure = { severity: 'soft', reason: 'the runtime does not answer' } as const;
+    if (action === 'start') address.start = async () => ({ ok: false, ...failure });
+    group.begin();
+    group.up(1, false);
+    if (action === 'monitor') {
+      await state('running');
+      address.is = { state: 'failed', ...failure };
+      address.changed('it has exited');
+    }
+    await until('its blocker is requested', () => log.includes('blocker'));
+    group.down('forced');
+    await until('it is down', () => downs.length === 1);
+    ok(log.includes('force'), log.join());
+  });
+
 it('a resource that another group of this node owns is not an orphan', async (t) => {
   const asked: (readonly string[])[] = [];
   const isElsewhere = (keys: readonly string[]) => {

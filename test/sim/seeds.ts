@@ -264,4 +264,9 @@ export const FAILED: readonly FailedSeed[] = [
     power: true,
     workloads: true,
   },
+  {
+    bug: 'the forced stop of a virtual machine waited for its hung runtime, and the agent had lost its guard',
+    seed: 46_001_697,
+    workloads: true,
+  },
 ];
