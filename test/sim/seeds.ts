@@ -269,4 +269,10 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 46_001_697,
     workloads: true,
   },
+  {
+    bug: 'a node that joined again was granted groups while the order to switch it off was still valid',
+    seed: 46_002_276,
+    power: true,
+    workloads: true,
+  },
 ];

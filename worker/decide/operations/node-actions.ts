@@ -23,6 +23,7 @@ import {
   withVolatile,
 } from '../model/records.ts';
 import type { ClusterState, NodeLive, NodeRecord } from '../model/state.ts';
+import { inheritOrder } from '../power/orders.ts';
 import { freedGroups, withProofOfDeath } from '../reconcile/death.ts';
 import { drainedByOperator, freeSlot } from './slot.ts';
 
@@ -64,12 +65,13 @@ export function onEnrol(state: ClusterState, name: string, publicKey: string, no
     ...changedAt,
     ...kept,
   });
+  const inherited = inheritOrder(state, joined, name, now);
   return {
-    state: withVolatile(joined, {
+    state: withVolatile(inherited.state, {
       nodes: withoutKeys(joined.volatile.nodes, [name]),
       emittedRefusals: withoutKeys(joined.volatile.emittedRefusals, [name]),
     }),
-    effects: [event(now, again ? 'node.rejoined' : 'node.joined', { node: name })],
+    effects: [...inherited.effects, event(now, again ? 'node.rejoined' : 'node.joined', { node: name })],
   };
 }
 

@@ -9,6 +9,7 @@ import type { EventOf, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { memberSince, membersOf, newNode, withNode, withoutKeys, withVolatile } from '../model/records.ts';
 import type { ClusterState, NodeRecord } from '../model/state.ts';
+import { inheritOrder } from '../power/orders.ts';
 import { withBarred } from './node-actions.ts';
 
 type Proof = Omit<EventOf<'recall'>, 'type' | 'node'>;
@@ -34,7 +35,11 @@ export function onRecall(before: ClusterState, { node, publicKey, since }: Event
   const kept = known?.removed === false && { mode: known.mode, maintenance: known.maintenance, slot: known.slot };
   const declaredDead = known?.declaredDead ?? null;
   const record: NodeRecord = { ...newNode(node, publicKey, since), memberChangedAt: since, ...kept, declaredDead };
-  const joined = withVolatile(withNode(state, record), { nodes: withoutKeys(state.volatile.nodes, [node]) });
+  const inherited = inheritOrder(state, withNode(state, record), node, now);
+  const joined = withVolatile(inherited.state, { nodes: withoutKeys(state.volatile.nodes, [node]) });
   const held = markDataStale(joined, { node, leaseMs: timingOf(joined).leaseMs }, { by: 'membership' }, now);
-  return { state: held.state, effects: [event(now, 'node.rejoined/after-restore', { node }), ...held.effects] };
+  return {
+    state: held.state,
+    effects: [...inherited.effects, event(now, 'node.rejoined/after-restore', { node }), ...held.effects],
+  };
 }

@@ -28,6 +28,7 @@ describe('an order', () => {
     'a voter has contact again': (c) => c.set('carol', { contacts: ['alice'] }),
     'the group is paused': (c) => c.handle({ type: 'pause', group: 'db', forMs: 60_000, reason: 'work' }),
     'the coordinator restarts': (c) => c.cluster.restart(),
+    'the node joins again': (c) => c.handle({ type: 'enrol', node: 'alice', publicKey: 'another key' }),
     'the device is removed': (c) => c.set('bob', { devices: [] }),
   };
   for (const [name, change] of Object.entries(changes))
@@ -53,6 +54,14 @@ describe('an order', () => {
     c.boot('alice');
     c.run(3);
     assert.equal(c.holder, 'bob');
+  });
+
+  it('delays the next order also if its target joins again', () => {
+    const { c } = ordered();
+    c.handle({ type: 'enrol', node: 'alice', publicKey: 'another key' });
+    c.boot('alice', { epochs: {} });
+    c.run(1);
+    assert.match(c.fence('bob').refused.detail, /an order to switch alice off is still valid/);
   });
 
   it('does not cover an incarnation that began after it', () => {

@@ -75,6 +75,14 @@ export function beginOrder(
   };
 }
 
+/** F1: a node that joins again keeps its last order, as an ended one, because the executor may still act on it. */
+export function inheritOrder(before: ClusterState, joined: ClusterState, node: string, now: number): Outcome {
+  const { order } = powerOf(before, node);
+  const state = order === undefined ? joined : withPower(joined, node, { order });
+  const open = isOpen(order) ? openOrder(state) : undefined;
+  return open ? endOrder(state, open, WITHDRAWN, now) : { state, effects: [] };
+}
+
 /** Ends the open order if it is due, or else issues the next. */
 export function followOrders(state: ClusterState, now: number): Outcome {
   const open = openOrder(state);
