@@ -275,4 +275,11 @@ export const FAILED: readonly FailedSeed[] = [
     power: true,
     workloads: true,
   },
+  {
+    bug: 'the simulated operator let the old coordinator serve a sole voter that the new one did not know',
+    seed: 46_002_874,
+    database: true,
+    power: true,
+    workloads: true,
+  },
 ];

@@ -40,25 +40,20 @@ const isInSnapshot = ({ node }: Host, host: Host) =>
   adoptionOn(host)?.spare.nodes.some(({ name }) => name === node) === true;
 
 /**
- * The new coordinator does not wait for a machine that was removed or replaced, or that joined unknown to the adopting
- * node and its peers. If no voter knows of its lease either, only the lost data did, and the manual says to power it
- * off first (docs/internals/safety.md).
- * @returns whether there is such a machine.
+ * The machines that the new coordinator does not wait for: those that were removed or replaced, or that joined unknown
+ * to the adopting node and its peers.
  */
-function powerOffUnknownHosts({ hosts, clones, coordinator }: Cluster, adopting: Host): boolean {
+function unknownHosts({ hosts, clones, coordinator }: Cluster, adopting: Host): Host[] {
   const isKnown = (host: Host) => hosts.some((peer) => isInSnapshot(peer, adopting) && isInSnapshot(host, peer));
-  const unknownHosts = [
-    ...clones,
-    ...hosts.filter((host) => !isMember(host, coordinator.disk.durable) || !isKnown(host)),
-  ];
-  for (const host of unknownHosts) {
-    const leases = [...(host.guard?.groups.values() ?? [])];
-    if (!leases.some(({ voters, rest }) => voters.names.length === 1 || rest.deadlineMs > 0)) continue;
-    host.powerOff();
-    if (hosts.includes(host)) host.powerOn();
-  }
-  return unknownHosts.length > 0;
+  return [...clones, ...hosts.filter((host) => !isMember(host, coordinator.disk.durable) || !isKnown(host))];
 }
+
+/**
+ * True if only the lost data knew of one of the host's leases. The manual then says to power an unknown machine off,
+ * and to keep the old coordinator off (docs/coordinator.md).
+ */
+const hasUnwitnessedLease = ({ guard }: Host) =>
+  [...(guard?.groups.values() ?? [])].some(({ voters, rest }) => voters.names.length === 1 || rest.deadlineMs > 0);
 
 /** @param prepare writes the lost coordinator's rows to the new disk. Default: an empty disk and a new cluster key. */
 function replace(faults: Faults, prepare?: (next: Coordinator, pages: readonly CopyPage[]) => void): void {
@@ -73,8 +68,13 @@ function replace(faults: Faults, prepare?: (next: Coordinator, pages: readonly C
     const candidates = cluster.hosts.filter((host) => adoptionOn(host) !== undefined && !host.hasLeft);
     if (candidates.length === 0) return lost.begin();
     const adopting = random.pick(candidates);
-    const hasUnknownHosts = powerOffUnknownHosts(cluster, adopting);
-    if (hasUnknownHosts) world.referee.forgetEpochs();
+    const unknown = unknownHosts(cluster, adopting);
+    const unwitnessed = unknown.filter(hasUnwitnessedLease);
+    for (const host of unwitnessed) {
+      host.powerOff();
+      if (cluster.hosts.includes(host)) host.powerOn();
+    }
+    if (unknown.length > 0) world.referee.forgetEpochs();
     const url = `http://next-${world.newId()}.invalid/`;
     const next = cluster.newCoordinator({ url, clusterKey: prepare === undefined ? url : lost.clusterKey });
     prepare?.(next, pages);
@@ -82,11 +82,11 @@ function replace(faults: Faults, prepare?: (next: Coordinator, pages: readonly C
     cluster.coordinator = next;
     world.count('coordinator replaced');
     // the old coordinator may return, and serve the nodes that have not switched
-    if (random.chance(0.5)) faults.later(10_000, () => lost.begin());
+    if (random.chance(0.5) && unwitnessed.length === 0) faults.later(10_000, () => lost.begin());
     faults.later(random.pick([100, 30_000]), () => {
       lost.retire();
       // it may have granted further epochs to the unknown machines
-      if (hasUnknownHosts) world.referee.forgetEpochs();
+      if (unknown.length > 0) world.referee.forgetEpochs();
     });
   };
   faults.later(10_000, () => {
