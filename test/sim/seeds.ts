@@ -282,4 +282,12 @@ export const FAILED: readonly FailedSeed[] = [
     power: true,
     workloads: true,
   },
+  {
+    bug: 'a forward step of the clock cut short the wait after a withdrawn fencing order',
+    seed: 46_003_200,
+    edited: true,
+    power: true,
+    workloads: true,
+    autoLease: true,
+  },
 ];

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { FENCE_TIMEOUT_MS } from '../../../schemas/wire/power.ts';
+import { orderValidUntil } from '../leases/power-off.ts';
 import { POWER, PowerCluster } from '../testing/power.ts';
 
 function ordered() {
@@ -62,6 +63,16 @@ describe('an order', () => {
     c.boot('alice', { epochs: {} });
     c.run(1);
     assert.match(c.fence('bob').refused.detail, /an order to switch alice off is still valid/);
+  });
+
+  it('restarts its wait if the clock steps forward after it has ended', () => {
+    const { c } = ordered();
+    c.report('alice');
+    const { state, now } = c.cluster;
+    const waitMs = orderValidUntil(state, 'alice') - now;
+    c.cluster.now += 60_000;
+    c.handle({ type: 'late', byMs: 60_000 - waitMs });
+    assert.equal(orderValidUntil(c.cluster.state, 'alice'), c.cluster.now + waitMs);
   });
 
   it('does not cover an incarnation that began after it', () => {

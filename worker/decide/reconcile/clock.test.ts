@@ -66,6 +66,14 @@ describe('a very late tick', () => {
     cluster.handle({ type: 'late', byMs: 59_000 });
     equal(cluster.state.volatile.doubtUntil, cluster.now + TAKEOVER_MS);
   });
+
+  test('restarts the startup wait that it was due to end', () => {
+    const cluster = new TestCluster();
+    cluster.restart();
+    cluster.now += 60_000;
+    cluster.handle({ type: 'late', byMs: cluster.now - cluster.state.volatile.doubtUntil });
+    equal(cluster.state.volatile.doubtUntil, cluster.now + TAKEOVER_MS);
+  });
 });
 
 describe('the wait for leases that are missing from restored data', () => {
@@ -90,6 +98,13 @@ describe('the wait for leases that are missing from restored data', () => {
     equal(holdsBack(cluster), true);
     cluster.wait(1);
     equal(holdsBack(cluster), false);
+  });
+
+  test('restarts if the clock steps forward while its end is the next tick', () => {
+    const cluster = restored();
+    cluster.now += 60_000;
+    cluster.handle({ type: 'late', byMs: 60_000 - TAKEOVER_MS });
+    equal(holdsBack(cluster), true);
   });
 
   test('does not restart once it has ended', () => {

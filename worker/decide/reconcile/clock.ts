@@ -4,7 +4,7 @@ import { trialText } from '../../../messages/operations.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import { restoredUntil, withoutEpochRequest } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
-import { orderValidUntil } from '../leases/power-off.ts';
+import { isOpen, orderValidUntil } from '../leases/power-off.ts';
 import { doubtMs } from '../leases/short.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -95,6 +95,7 @@ export function onClock(before: ClusterState, now: number): Outcome {
 export function onLate(before: ClusterState, byMs: number, now: number): Outcome {
   const timing = timingOf(before);
   const { volatile, durable } = before;
+  // the tick was due then, perhaps to end one of the waits
   const stalledAt = now - byMs;
   const running = (name: string) => durable.groups[name]?.lease?.epoch !== volatile.expired[name];
   let state = withVolatile(before, {
@@ -102,7 +103,7 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     awaited: {},
     startedAt: stalledAt - volatile.startedAt <= timing.leaseMs ? now : volatile.startedAt,
     // mutant: clock-late/doubt
-    doubtUntil: stalledAt < volatile.doubtUntil ? now + doubtMs(before) : volatile.doubtUntil,
+    doubtUntil: stalledAt <= volatile.doubtUntil ? now + doubtMs(before) : volatile.doubtUntil,
     nodes: mapValues(volatile.nodes, (live, name) =>
       live.ended === null && durable.nodes[name]?.lost === false
         ? { ...shiftProbes(live, byMs, now), lastSeenAt: now }
@@ -119,10 +120,12 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     state = withLease(state, group, { suspectSince: now });
   }
   for (const node of Object.values(durable.nodes)) {
-    if (stalledAt >= orderValidUntil(before, node.name)) continue;
-    state = withNode(state, { ...node, power: shiftedOrder(node.power, (since) => -Math.min(byMs, now - since)) });
+    if (stalledAt > orderValidUntil(before, node.name)) continue;
+    // an open order keeps its age; the wait after an ended one restarts (F1)
+    const limitMs = isOpen(node.power?.order) ? byMs : Number.POSITIVE_INFINITY;
+    state = withNode(state, { ...node, power: shiftedOrder(node.power, (since) => -Math.min(limitMs, now - since)) });
   }
-  if (stalledAt < restoredUntil(before)) state = restartRestoreWait(state, now); // mutant: clock-late/restored
+  if (stalledAt <= restoredUntil(before)) state = restartRestoreWait(state, now); // mutant: clock-late/restored
   return { state, effects: [event(now, 'coordinator.clock-stepped/forward', { byMs })] };
 }
 
