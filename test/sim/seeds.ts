@@ -290,4 +290,10 @@ export const FAILED: readonly FailedSeed[] = [
     workloads: true,
     autoLease: true,
   },
+  {
+    bug: 'the simulator expected a fencing for an address that had changed groups',
+    seed: 46_003_635,
+    edited: true,
+    power: true,
+  },
 ];

@@ -2,7 +2,9 @@
 import type { Status } from '../../../schemas/api/api.ts';
 import { statusOf } from '../../../worker/decide/cluster-status.ts';
 import { decide } from '../../../worker/decide/index.ts';
+import { coveredElsewhere } from '../../../worker/decide/leases/exclusive-keys.ts';
 import { unfencedNodes } from '../../../worker/decide/leases/power-off.ts';
+import { allGroups } from '../../../worker/decide/model/records.ts';
 import { waitReasons } from '../../../worker/decide/status/group-state.ts';
 import type { Host } from '../host.ts';
 import { fencesPower } from './layout.ts';
@@ -41,6 +43,9 @@ export function missedFencing(rack: Rack, status: Status): string | undefined {
     // a device covers no earlier machine or membership
     const hasRejoined = clones.some((one) => one.node === node) || host.hasRejoined;
     if (hasRejoined || mayLoseWrites(host, status) || blocker === 'unmanaged' || blocker === 'attempts-exhausted')
+      continue;
+    // a resource that has changed groups gets no node fenced
+    if (allGroups(state).some((group) => coveredElsewhere(state, group, now).some(({ owner }) => owner === node)))
       continue;
     const confirmed = decide(state, { type: 'confirm-dead', node }, now).state;
     const { groups } = statusOf(confirmed, now);
