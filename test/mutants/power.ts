@@ -74,12 +74,12 @@ export const POWER: readonly Mutant[] = [
     check: [ORDERS, 'keeps groups from a node that boots'],
   },
   {
-    name: 'hold-length/auto',
+    name: 'hold-length/longest',
     rule: 'F1',
-    guard: '`lease: auto` does not shorten while an executor may act on an order',
-    edit: set('value', 'false'),
+    guard: 'the hold after an order counts by the longest lease with which it was sent',
+    edit: set('value', 'before'),
     why: 'the hold ends before the order that the executor has',
-    check: ['worker/decide/leases/auto-lease.test.ts', 'is not shortened while an executor may act on a fencing order'],
+    check: [ORDERS, 'is held for the longest lease with which it was sent'],
   },
   {
     name: 'one-order',

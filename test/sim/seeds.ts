@@ -296,4 +296,10 @@ export const FAILED: readonly FailedSeed[] = [
     edited: true,
     power: true,
   },
+  {
+    bug: 'a shorter lease cut short the wait after a fencing order',
+    seed: 46_004_063,
+    power: true,
+    workloads: true,
+  },
 ];

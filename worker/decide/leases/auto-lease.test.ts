@@ -5,7 +5,7 @@ import { parseDocument } from '../../../schemas/document/document.ts';
 import { AUTO_SHORTEN_AFTER_MS, AUTO_TIMINGS, renewalSlackMs } from '../../../schemas/lease-timing.ts';
 import { ADAPTS_LEASE } from '../../../schemas/wire/capabilities.ts';
 import { statusOf } from '../cluster-status.ts';
-import { withNode, withVolatile } from '../model/records.ts';
+import { withVolatile } from '../model/records.ts';
 import { TestCluster } from '../testing/cluster.ts';
 
 const NODES = ['alice', 'bob', 'carol'];
@@ -177,17 +177,6 @@ describe('the lease', () => {
     const cluster = new AutoCluster(configOf(), { bob: { ...withDelays({ usualMs: 700 }), ...watchdog() } });
     cluster.pass(3 * AUTO_SHORTEN_AFTER_MS, ['alice', 'carol']);
     deepEqual(cluster.chosen, [4_000, 'watchdog']);
-  });
-
-  it('is not shortened while an executor may act on a fencing order', () => {
-    const cluster = new AutoCluster(configOf(), { bob: { delays: undefined } });
-    const order = { phase: 'failed', since: cluster.now, orderedAt: cluster.now, via: 'bob', incarnations: [] };
-    const power = { devices: {}, incarnations: [], failures: 1, order };
-    cluster.state = withNode(cluster.state, { ...cluster.state.durable.nodes.carol, power });
-    cluster.reports('bob', withDelays({}));
-    equal(cluster.state.volatile.autoLease.timing.leaseMs, 4_000);
-    cluster.pass(5_000);
-    equal(cluster.state.volatile.autoLease.timing.leaseMs, 1_400);
   });
 
   it('stays `default` for an older agent, which would not accept another timing', () => {

@@ -8,7 +8,6 @@ import type { AutoLease, ClusterState } from '../model/state.ts';
 import { activeMembers, type Demand, strictestDemand } from './auto-demand.ts';
 import { staleDataBlocker } from './history.ts';
 import { liveNode } from './liveness.ts';
-import { orderValidUntil } from './power-off.ts';
 
 const MEASURING: AutoLease = { timing: LEASE_PROFILES.default, cause: { by: 'measuring' } };
 
@@ -29,7 +28,8 @@ export function adaptLease(before: ClusterState, now: number): Outcome {
 
 function choose(state: ClusterState, current: AutoLease, demand: Demand, now: number): AutoLease {
   if (demand.timing.leaseMs >= current.timing.leaseMs) return demand;
-  const mayShorten = () => isMeasured(state) && !hasRunningWait(state, now);
+  // C7: the wait after a restore counts by the timing in force
+  const mayShorten = () => isMeasured(state) && staleDataBlocker(state, now) === undefined;
   // unlike a delay, another cause does not return by chance
   if (!('ms' in current.cause) && current.cause.by !== 'resumed')
     return mayShorten() ? demand : { ...current, cause: MEASURING.cause };
@@ -42,13 +42,6 @@ function choose(state: ClusterState, current: AutoLease, demand: Demand, now: nu
 
 function isMeasured(state: ClusterState): boolean {
   return activeMembers(state).every(({ name, lost }) => lost || liveNode(state, name)?.delays !== undefined);
-}
-
-/** The waits after a restore (C7) and after a fencing order (F1) count by the timing in force. */
-function hasRunningWait(state: ClusterState, now: number): boolean {
-  if (staleDataBlocker(state, now) !== undefined) return true;
-  // mutant: hold-length/auto
-  return Object.keys(state.durable.nodes).some((node) => now < orderValidUntil(state, node));
 }
 
 /**

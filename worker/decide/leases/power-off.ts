@@ -17,7 +17,7 @@ export const isOpen = (order: PowerOrder | undefined): boolean => order?.phase =
 export function orderValidUntil(state: ClusterState, node: string): number {
   const order = state.durable.nodes[node]?.power?.order;
   if (isOpen(order)) return Number.POSITIVE_INFINITY;
-  return order === undefined ? 0 : order.since + timingOf(state).takeoverMs; // mutant: hold-length
+  return order === undefined ? 0 : order.since + order.holdMs; // mutant: hold-length
 }
 
 /** True if the group has `fence: power`, or had it when it got resources that its lease still covers (C8). */

@@ -23,6 +23,8 @@ export interface PowerOrder extends Readonly<Omit<FenceAttempt, 'orderedAt' | 's
   readonly wasReporting: boolean;
   readonly orderedAt: number;
   readonly since: number;
+  /** The longest T_C while it was open. An executor may act for so long after its end. */
+  readonly holdMs: number;
 }
 
 /** The machine of a lease's owner. */

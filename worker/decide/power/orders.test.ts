@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { FENCE_TIMEOUT_MS } from '../../../schemas/wire/power.ts';
 import { orderValidUntil } from '../leases/power-off.ts';
 import { POWER, PowerCluster } from '../testing/power.ts';
@@ -63,6 +64,15 @@ describe('an order', () => {
     c.boot('alice', { epochs: {} });
     c.run(1);
     assert.match(c.fence('bob').refused.detail, /an order to switch alice off is still valid/);
+  });
+
+  it('is held for the longest lease with which it was sent', () => {
+    const { c } = ordered();
+    const { config } = c.cluster.state.durable;
+    for (const timing of [LEASE_PROFILES.wan, LEASE_PROFILES.fast])
+      c.handle({ type: 'apply', config: { ...config, timing } });
+    c.report('alice');
+    assert.equal(orderValidUntil(c.cluster.state, 'alice'), c.cluster.now + LEASE_PROFILES.wan.takeoverMs);
   });
 
   it('restarts its wait if the clock steps forward after it has ended', () => {

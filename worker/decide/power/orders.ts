@@ -67,6 +67,7 @@ export function beginOrder(
     phase: 'ordered',
     orderedAt: now,
     since: now,
+    holdMs: timingOf(state).takeoverMs,
   };
   const groups = demandsOf(state, now).flatMap((one) => (one.node === node ? one.groups.map(({ name }) => name) : []));
   return {
@@ -84,7 +85,8 @@ export function inheritOrder(before: ClusterState, joined: ClusterState, node: s
 }
 
 /** Ends the open order if it is due, or else issues the next. */
-export function followOrders(state: ClusterState, now: number): Outcome {
+export function followOrders(before: ClusterState, now: number): Outcome {
+  const state = withLongestHold(before); // mutant: hold-length/longest
   const open = openOrder(state);
   const ending = open && endingOf(state, open, now);
   if (open !== undefined && ending !== undefined) return endOrder(state, open, ending, now);
@@ -96,6 +98,14 @@ export function followOrders(state: ClusterState, now: number): Outcome {
     return beginOrder(withVolatile(state, { orderCount: orderCount + 1 }), demand.node, begun, now);
   }
   return { state, effects: [] };
+}
+
+/** F1: the order is sent with the lease length in force, which may be shortened again. */
+function withLongestHold(state: ClusterState): ClusterState {
+  const open = openOrder(state);
+  if (open === undefined) return state;
+  const holdMs = Math.max(open.order.holdMs, timingOf(state).takeoverMs);
+  return withPower(state, open.target.name, { order: { ...open.order, holdMs } });
 }
 
 /** May be in the past, because a routine report can remove a blocker without running the controllers. */
