@@ -75,6 +75,19 @@ describe('an order', () => {
     assert.equal(orderValidUntil(c.cluster.state, 'alice'), c.cluster.now + LEASE_PROFILES.wan.takeoverMs);
   });
 
+  it('passes its hold on to the next order for the same node', () => {
+    const { c } = ordered();
+    const { config } = c.cluster.state.durable;
+    for (const timing of [LEASE_PROFILES.wan, LEASE_PROFILES.fast])
+      c.handle({ type: 'apply', config: { ...config, timing } });
+    c.report('alice');
+    const validUntil = orderValidUntil(c.cluster.state, 'alice');
+    assert.equal(c.fence('alice', 'carol').refused, undefined);
+    for (const node of ['bob', 'carol']) c.report(node);
+    c.answer('failed', 'Connection refused');
+    assert.equal(orderValidUntil(c.cluster.state, 'alice'), validUntil);
+  });
+
   it('restarts its wait if the clock steps forward after it has ended', () => {
     const { c } = ordered();
     c.report('alice');

@@ -4,7 +4,7 @@ import { FENCE_TIMEOUT_MS, type FenceOrder } from '../../../schemas/wire/power.t
 import type { Report } from '../../../schemas/wire/report.ts';
 import { timingOf } from '../leases/lease.ts';
 import { isGone, liveNode, nodeTimeoutMs } from '../leases/liveness.ts';
-import { isOpen } from '../leases/power-off.ts';
+import { isOpen, orderValidUntil } from '../leases/power-off.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import type { PowerOrder } from '../model/power-state.ts';
@@ -58,6 +58,8 @@ export function beginOrder(
 ): Outcome {
   const { via, cause } = begun;
   const { devices, incarnations } = powerOf(state, node);
+  // an operator's order may replace one on which another executor can still act
+  const remainingMs = orderValidUntil(state, node) - now;
   const order: PowerOrder = {
     ...begun,
     instance: state.volatile.instance,
@@ -67,7 +69,7 @@ export function beginOrder(
     phase: 'ordered',
     orderedAt: now,
     since: now,
-    holdMs: timingOf(state).takeoverMs,
+    holdMs: Math.max(timingOf(state).takeoverMs, remainingMs),
   };
   const groups = demandsOf(state, now).flatMap((one) => (one.node === node ? one.groups.map(({ name }) => name) : []));
   return {
