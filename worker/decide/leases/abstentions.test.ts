@@ -99,6 +99,16 @@ describe('a node that abstains from the lease of a lost owner', () => {
     equal(reportAbstention().over?.length, 1);
   });
 
+  test('is not freed by a forward step of the clock during that quarantine', () => {
+    const { cluster, reportAbstention } = afterOutage();
+    cluster.report('alice', { incarnation: 'alice-2', epochs: { db: 1 }, quarantineMs: 2_000 });
+    cluster.now += 60_000;
+    cluster.handle({ type: 'late', byMs: 58_000 });
+    equal(reportAbstention().over, undefined);
+    cluster.wait(2_001, ['bob', 'alice']);
+    equal(reportAbstention().over?.length, 1);
+  });
+
   test('is not freed by a late report of an earlier incarnation, which lacks the epoch', () => {
     const { cluster, reportAbstention } = afterOutage();
     equal(cluster.report('alice', { incarnation: 'alice-0', epochs: {} }).problem, undefined);

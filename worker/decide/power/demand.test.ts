@@ -140,6 +140,15 @@ describe('an owner is spared', () => {
     assertSpared(c, 'in-contact');
   });
 
+  it('while its reports are rejected, also if the clock steps forward', () => {
+    const c = new PowerCluster();
+    c.set('alice', { version: [9, 0] });
+    c.run(20);
+    c.cluster.now += 60_000;
+    c.handle({ type: 'late', byMs: 58_000 });
+    assertSpared(c, 'in-contact', 5);
+  });
+
   const pause = { forMs: 3_600_000, reason: 'work' };
   const cases = {
     'while another node has contact with it': ['in-contact', (c) => c.set('carol', { contacts: ['alice'] })],

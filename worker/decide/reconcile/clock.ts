@@ -19,6 +19,7 @@ import {
   withVolatile,
 } from '../model/records.ts';
 import type { ClusterState, NodeLive, NodeRecord, Pause } from '../model/state.ts';
+import { reconnectMs } from '../power/demand.ts';
 
 /** Steps smaller than this are ordinary slewing and rounding. */
 const CLOCK_STEP_MS = 10;
@@ -98,6 +99,8 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
   // the tick was due then, perhaps to end one of the waits
   const stalledAt = now - byMs;
   const running = (name: string) => durable.groups[name]?.lease?.epoch !== volatile.expired[name];
+  const quarantineEnd = ({ readyAt, lastSeenAt }: NodeLive) =>
+    stalledAt <= readyAt ? now + Math.max(0, readyAt - lastSeenAt) : readyAt;
   let state = withVolatile(before, {
     better: {},
     awaited: {},
@@ -106,9 +109,10 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     doubtUntil: stalledAt <= volatile.doubtUntil ? now + doubtMs(before) : volatile.doubtUntil,
     nodes: mapValues(volatile.nodes, (live, name) =>
       live.ended === null && durable.nodes[name]?.lost === false
-        ? { ...shiftProbes(live, byMs, now), lastSeenAt: now }
+        ? { ...shiftProbes(live, byMs, now), lastSeenAt: now, readyAt: quarantineEnd(live) }
         : live,
     ),
+    rejectedAt: mapValues(volatile.rejectedAt ?? {}, (at) => (stalledAt <= at + reconnectMs(before) ? now : at)),
     // mutant: clock-late
     renewals: mapValues(volatile.renewals, (renewal, name) =>
       running(name) ? { ...renewal, at: now, madeAt: renewal.madeAt ?? renewal.at } : renewal,
