@@ -148,7 +148,8 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
     return owner !== undefined && (cannotRelease(cluster, owner) || group.lease?.barred[owner] !== undefined)
       ? undefined
       : 'it was removed, but is still on record';
-  if (waitReasons(state, name, now).length > 0 || hasUnmanagedOrphan(state, group, now)) return undefined;
+  if (waitReasons(state, name, now).length > 0) return undefined;
+  if (shown.state === 'waiting' && hasUnmanagedOrphan(state, group, now)) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && cannotRelease(cluster, owner)) return undefined;
   // `missedFencing` checks that no device could end this wait
   const unfenced = shown.powerFenced ? unfencedNodes(state, group) : [];

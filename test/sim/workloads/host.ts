@@ -171,7 +171,7 @@ export class HostWorkloads {
     }
     if (group === undefined) return;
     const guard = this.host.guard?.groups.has(group) === true ? this.host.guard : agent?.guard;
-    const abandoned = this.abandoned.get(group);
+    const abandoned = guard?.groups.has(group) === true ? undefined : this.abandoned.get(group);
     const armed = abandoned?.epoch ?? guard?.groups.get(group)?.epoch;
     const incarnation = abandoned?.incarnation ?? guard?.incarnation ?? agent?.keep?.incarnation ?? '';
     this.#upIn.set(workload, group);
