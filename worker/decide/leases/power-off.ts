@@ -11,6 +11,13 @@ import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
 import { currentOwner, isHeldBy, timingOf } from './lease.ts';
 import { hasOwnerRestarted, liveNode } from './liveness.ts';
 
+/** After an outage, the least time that nodes get to reconnect once the executor has. */
+const RECONNECT_MS = 4_000;
+/** A device may act this long after its order has ended. Meanwhile the target must not switch off the survivor. */
+const DEVICE_LAG_MS = 60_000;
+
+export const reconnectMs = (state: ClusterState) => Math.max(RECONNECT_MS, timingOf(state).leaseMs);
+
 export const isOpen = (order: PowerOrder | undefined): boolean => order?.phase === 'ordered' || order?.phase === 'off';
 
 /** F2: until when an executor may act on the node's order. It may not have learned that the order has ended. */
@@ -18,6 +25,12 @@ export function orderValidUntil(state: ClusterState, node: string): number {
   const order = state.durable.nodes[node]?.power?.order;
   if (isOpen(order)) return Number.POSITIVE_INFINITY;
   return order === undefined ? 0 : order.since + order.holdMs; // mutant: hold-length
+}
+
+/** Until when a device may still switch the node off after an order without a result. */
+export function deviceMayActUntil(state: ClusterState, node: string): number {
+  const order = state.durable.nodes[node]?.power?.order;
+  return order?.phase === 'withdrawn' || order?.phase === 'failed' ? order.since + DEVICE_LAG_MS : 0;
 }
 
 /** True if the group has `fence: power`, or had it when it got resources that its lease still covers (C8). */

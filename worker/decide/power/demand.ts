@@ -3,10 +3,17 @@ import type { FenceBlocker } from '../../../schemas/api/power.ts';
 import { FENCES_POWER } from '../../../schemas/wire/capabilities.ts';
 import { FENCE_TIMEOUT_MS } from '../../../schemas/wire/power.ts';
 import { groupsOn, runsEverywhere } from '../instances/instances.ts';
-import { currentOwner, ownedGroups, ownerNamed, timingOf } from '../leases/lease.ts';
+import { currentOwner, ownedGroups, ownerNamed } from '../leases/lease.ts';
 import { isGone, liveNode, lostSince } from '../leases/liveness.ts';
 import { maintenance, startBlocker, unmanagedReason } from '../leases/maintenance.ts';
-import { orderValidUntil, stopFailedAt, unfencedNodes, usesFencing } from '../leases/power-off.ts';
+import {
+  deviceMayActUntil,
+  orderValidUntil,
+  reconnectMs,
+  stopFailedAt,
+  unfencedNodes,
+  usesFencing,
+} from '../leases/power-off.ts';
 import { earlierOwnerNames, promisingNodes } from '../leases/voters.ts';
 import { databasesOf, primaryOf } from '../model/databases.ts';
 import { memoized } from '../model/memo.ts';
@@ -25,13 +32,8 @@ const RETRY_MS = 10_000;
 const STOP_FAILED_MS = 10_000;
 /** A resource that can be stopped nowhere would otherwise get the nodes switched off in turn, without end. */
 const REPEAT_MS = 3_600_000;
-/** After an outage, the least time that nodes get to reconnect once the executor has. */
-const RECONNECT_MS = 4_000;
 /** The time that nodes get to return if most of them were lost or have booted, as after a blackout. */
 const MASS_LOSS_MS = 60_000;
-
-/** A device may act this long after its order has ended. Meanwhile the target must not switch off the survivor. */
-const DEVICE_LAG_MS = 60_000;
 
 export interface Demand {
   readonly node: string;
@@ -183,18 +185,15 @@ function withFencedNode(state: ClusterState, node: string, incarnations: readonl
   return record === undefined ? state : withProofOfDeath(state, record, { incarnations }, now).state;
 }
 
-export const reconnectMs = (state: ClusterState) => Math.max(RECONNECT_MS, timingOf(state).leaseMs);
-
 function earliestOrder(state: ClusterState, { node, groups }: Demand, via: string, now: number): number {
   const { order, failures } = powerOf(state, node);
-  const { order: own } = powerOf(state, via);
   const reachableSince = liveNode(state, via)?.firstSeenAt ?? now;
   return Math.max(
     state.volatile.doubtUntil,
     ordersValidUntil(state), // mutant: one-order
     reachableSince + reconnectMs(state), // mutant: power/reconnect
     majorityLostAt(state, reachableSince, now) + MASS_LOSS_MS, // mutant: power/mass-loss
-    own?.phase === 'withdrawn' || own?.phase === 'failed' ? own.since + DEVICE_LAG_MS : 0, // mutant: off-in-time
+    deviceMayActUntil(state, via), // mutant: off-in-time
     order !== undefined && failures > 0 ? order.since + RETRY_MS : 0,
     ...groups.map((group) => (stopFailedAt(state, group) ?? 0) + STOP_FAILED_MS),
   );

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { FENCE_TIMEOUT_MS } from '../../../schemas/wire/power.ts';
-import { orderValidUntil } from '../leases/power-off.ts';
+import { deviceMayActUntil, orderValidUntil } from '../leases/power-off.ts';
 import { POWER, PowerCluster } from '../testing/power.ts';
 
 function ordered() {
@@ -96,6 +96,15 @@ describe('an order', () => {
     c.cluster.now += 60_000;
     c.handle({ type: 'late', byMs: 60_000 - waitMs });
     assert.equal(orderValidUntil(c.cluster.state, 'alice'), c.cluster.now + waitMs);
+  });
+
+  it('restarts the wait for a late device if the clock steps forward', () => {
+    const { c } = ordered();
+    c.boot('alice');
+    c.run(30);
+    c.cluster.now += 60_000;
+    c.handle({ type: 'late', byMs: 60_000 });
+    assert.equal(deviceMayActUntil(c.cluster.state, 'alice'), c.cluster.now + 60_000);
   });
 
   it('does not cover an incarnation that began after it', () => {

@@ -4,7 +4,7 @@ import { FENCE_TIMEOUT_MS, type FenceOrder } from '../../../schemas/wire/power.t
 import type { Report } from '../../../schemas/wire/report.ts';
 import { timingOf } from '../leases/lease.ts';
 import { isGone, liveNode, nodeTimeoutMs } from '../leases/liveness.ts';
-import { isOpen, orderValidUntil } from '../leases/power-off.ts';
+import { isOpen, orderValidUntil, reconnectMs } from '../leases/power-off.ts';
 import type { Effect, Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
 import type { PowerOrder } from '../model/power-state.ts';
@@ -19,7 +19,6 @@ import {
   MAX_ATTEMPTS,
   ordersValidUntil,
   planOf,
-  reconnectMs,
   vetoOf,
 } from './demand.ts';
 import {

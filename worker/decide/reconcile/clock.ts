@@ -4,7 +4,7 @@ import { trialText } from '../../../messages/operations.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import { restoredUntil, withoutEpochRequest } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
-import { isOpen, orderValidUntil } from '../leases/power-off.ts';
+import { deviceMayActUntil, isOpen, orderValidUntil, reconnectMs } from '../leases/power-off.ts';
 import { doubtMs } from '../leases/short.ts';
 import type { Outcome } from '../model/events.ts';
 import { event } from '../model/outcome.ts';
@@ -19,7 +19,6 @@ import {
   withVolatile,
 } from '../model/records.ts';
 import type { ClusterState, NodeLive, NodeRecord, Pause } from '../model/state.ts';
-import { reconnectMs } from '../power/demand.ts';
 
 /** Steps smaller than this are ordinary slewing and rounding. */
 const CLOCK_STEP_MS = 10;
@@ -124,8 +123,8 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     state = withLease(state, group, { suspectSince: now });
   }
   for (const node of Object.values(durable.nodes)) {
-    if (stalledAt > orderValidUntil(before, node.name)) continue;
-    // an open order keeps its age; the wait after an ended one restarts (F1)
+    if (stalledAt > Math.max(orderValidUntil(before, node.name), deviceMayActUntil(before, node.name))) continue;
+    // an open order keeps its age; the waits after an ended one restart (F1)
     const limitMs = isOpen(node.power?.order) ? byMs : Number.POSITIVE_INFINITY;
     state = withNode(state, { ...node, power: shiftedOrder(node.power, (since) => -Math.min(limitMs, now - since)) });
   }
