@@ -237,4 +237,9 @@ export async function statusCheck(cluster: Cluster): Promise<{ code: number | nu
   return { code, line: stdout.trim() };
 }
 
+export async function assertStatusOk(cluster: Cluster): Promise<void> {
+  const { code, line } = await statusCheck(cluster);
+  equal(code, 0, line);
+}
+
 export const lanInterface = networks.lan.interface;

@@ -18,6 +18,7 @@ import {
 } from '../../index.ts';
 import { safe } from '../outage-steps.ts';
 import {
+  assertStatusOk,
   backAndReady,
   clusterTest,
   lasting,
@@ -77,10 +78,11 @@ clusterTest(
   async (cluster, t) => {
     const alice = await runningOnAlice(cluster);
     await cluster.settled('running', { group: 'other', on: 'bob' });
+    await cluster.healthy('other', 20_000, 2);
     const client = await Client.start(cluster.lab.client, { kind: 'http', address: VIP });
     await client.nextAnswer(10_000);
     const { product } = cluster;
-    equal((await statusCheck(cluster)).code, 0);
+    await assertStatusOk(cluster);
 
     const withoutReason = await product.cli(['group', 'pause', 'web']);
     equal(withoutReason.code, 64);
@@ -141,7 +143,7 @@ clusterTest(
     await product.mustCli(['group', 'resume', '--all']);
     await cluster.settled('running', { group: 'other', on: 'bob' });
     deepEqual(cluster.observer.holders(OTHER), ['bob']);
-    equal((await statusCheck(cluster)).code, 0);
+    await assertStatusOk(cluster);
     await client.stop();
   },
 );

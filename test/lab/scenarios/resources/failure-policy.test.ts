@@ -20,7 +20,16 @@ import {
   VIP,
 } from '../../index.ts';
 import { safe } from '../outage-steps.ts';
-import { clusterTest, lasting, names, nothingLeft, pidsOf, restartAgent, statusCheck } from '../steps.ts';
+import {
+  assertStatusOk,
+  clusterTest,
+  lasting,
+  names,
+  nothingLeft,
+  pidsOf,
+  restartAgent,
+  statusCheck,
+} from '../steps.ts';
 
 /** The address, a test agent under test, and nginx after it. */
 function optionsWith(agent: TestAgent, policy: string, options: { requires?: 'uplink' } = {}) {
@@ -113,7 +122,7 @@ clusterTest(
     await cluster.event('resource.recovered', { node: 'alice', resource: 'daemon' });
     ok(monotonicMs() - startedMs > 1_500, 'not before four good monitors in a row');
     await cluster.settled('running', { on: 'alice' });
-    equal((await statusCheck(cluster)).code, 0);
+    await assertStatusOk(cluster);
     deepEqual(await kindsOf(cluster, 'daemon'), ['resource.failed', 'resource.ignored', 'resource.recovered']);
     untouched(alice, nginx);
   },
@@ -160,7 +169,7 @@ clusterTest(
     ok(pidsOf(alice, 'nginx').length > 0 && pidsOf(alice, 'sleep').length === 1);
     equal((await cluster.status()).groups.web?.epoch, 1, 'in place, under the lease that it had all the time');
     await cluster.healthy();
-    equal((await statusCheck(cluster)).code, 0);
+    await assertStatusOk(cluster);
   },
 );
 
