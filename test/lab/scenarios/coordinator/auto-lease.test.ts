@@ -5,7 +5,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { AGENT_RESTART_MS } from '../../../../schemas/lease-timing.ts';
 import { type Cluster, documentOf, everyEvent, monotonicMs, resources, signalAll, until } from '../../index.ts';
-import { clusterTest, lasting, names, pidsOf, runningOnAlice, step, webClient } from '../steps.ts';
+import { clusterTest, lasting, names, pidsOf, restartAgent, runningOnAlice, step, webClient } from '../steps.ts';
 
 const document = documentOf(names, [resources.vip, resources.server], { lease: 'auto' });
 
@@ -20,13 +20,38 @@ const chosen = (cluster: Cluster, leaseMs: number) =>
     { deadlineMs: 30_000, what: `a lease of ${leaseMs} ms` },
   );
 
+async function restartCoordinator({ product }: Cluster): Promise<void> {
+  await product.stopCoordinator();
+  await product.startCoordinator();
+}
+
+/**
+ * Waits for the shortest lease. It requires every agent to have started within 270 ms, which an idle machine can miss.
+ * Such an agent is restarted, and so is the coordinator, which would otherwise keep the longer lease for five minutes.
+ */
+const shortestLease = (cluster: Cluster) =>
+  until(
+    async () => {
+      const { autoLease } = await cluster.status();
+      if (autoLease?.cause.by === 'slow-start') {
+        await restartAgent(cluster, cluster.host(autoLease.cause.node));
+        await lasting(3_000, 'the new agent’s delays');
+        await restartCoordinator(cluster);
+      }
+      if (autoLease?.cause.by !== 'shortest') throw new Error(JSON.stringify(autoLease));
+      await lasting(1_000, 'the agents to measure their planning cost again');
+      return (await cluster.status()).autoLease?.leaseMs === 1_400;
+    },
+    { deadlineMs: 60_000, what: 'the shortest lease' },
+  );
+
 clusterTest(
   '`lease: auto` takes the shortest lease, and adapts it without stopping the group',
   { document, services: ['server'], timeoutMs: 240_000 },
   async (cluster, t) => {
     const { product, lab } = cluster;
     const alice = await runningOnAlice(cluster);
-    await chosen(cluster, 1_400);
+    await shortestLease(cluster);
     match(await product.mustCli(['status']), /lease \(auto\): 1\.4s, the shortest/);
     const processes = pidsOf(alice, 'nginx');
     const client = await webClient(cluster);
@@ -44,11 +69,6 @@ clusterTest(
       await lasting(ms, 'the stall');
       signalAll(pids, 'SIGCONT');
     };
-    const restartCoordinator = async () => {
-      await product.stopCoordinator();
-      await product.startCoordinator();
-      await chosen(cluster, 1_400);
-    };
 
     await step(t, 'the agents of a voter and of the owner crash', async () => {
       for (const name of ['bob', 'alice']) {
@@ -64,7 +84,8 @@ clusterTest(
     });
 
     await step(t, 'the coordinator restarts, and no node is lost', async () => {
-      await restartCoordinator();
+      await restartCoordinator(cluster);
+      await shortestLease(cluster);
       await isUndisturbed();
       deepEqual(await losses(), []);
     });
@@ -78,7 +99,8 @@ clusterTest(
 
     await step(t, 'the owner loses power under the shortest lease', async () => {
       await lasting(8_000, 'seven quick replies');
-      await restartCoordinator();
+      await restartCoordinator(cluster);
+      await shortestLease(cluster);
       await lasting(5_000, 'the longer deadlines');
       await alice.powerCut();
       await cluster.settled('running', { on: 'bob' });
