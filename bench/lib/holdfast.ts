@@ -2,6 +2,7 @@ import { Cluster, documentOf, resources, until } from '../../test/lab/index.ts';
 import { installNodeOnImage, quickPackage } from '../../test/lab/product/packaged-node.ts';
 import { workloadImage } from '../../test/lab/workloads/index.ts';
 import { installContainer, webContainer } from './container.ts';
+import { progress } from './record.ts';
 import type { Stack } from './stack.ts';
 
 /**
@@ -58,6 +59,8 @@ function stackOf(
       await cluster.healthy('web', 60_000, names.length);
       const isMeasured = async () => (await cluster.status()).autoLease?.cause.by !== 'measuring';
       await until(isMeasured, { deadlineMs: 30_000, what: 'the first choice of `lease: auto`' });
+      const { autoLease } = await cluster.status();
+      if (autoLease !== undefined) progress(`${name}: lease ${autoLease.leaseMs} ms (${autoLease.cause.by})`);
     },
     async move(_from, to) {
       await product.mustCli(['move', 'web', '--to', to, '--wait', '30s']);
