@@ -98,13 +98,26 @@ describe('an order', () => {
     assert.equal(orderValidUntil(c.cluster.state, 'alice'), c.cluster.now + waitMs);
   });
 
-  it('restarts the wait for a late device if the clock steps forward', () => {
+  it('extends the wait for a late device by a forward clock step', () => {
     const { c } = ordered();
     c.boot('alice');
     c.run(30);
+    const until = deviceMayActUntil(c.cluster.state, 'alice');
     c.cluster.now += 60_000;
     c.handle({ type: 'late', byMs: 60_000 });
-    assert.equal(deviceMayActUntil(c.cluster.state, 'alice'), c.cluster.now + 60_000);
+    assert.equal(deviceMayActUntil(c.cluster.state, 'alice'), until + 60_000);
+  });
+
+  it('ends its waits although the coordinator stalls every 25 s', () => {
+    const { c } = ordered();
+    c.boot('alice');
+    for (let stall = 0; stall < 3; stall++) {
+      c.run(25);
+      c.cluster.now += 1_500;
+      c.handle({ type: 'late', byMs: 1_500 });
+      assert.ok(orderValidUntil(c.cluster.state, 'alice') < c.cluster.now);
+    }
+    assert.ok(deviceMayActUntil(c.cluster.state, 'alice') < c.cluster.now);
   });
 
   it('does not cover an incarnation that began after it', () => {

@@ -123,9 +123,10 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
     state = withLease(state, group, { suspectSince: now });
   }
   for (const node of Object.values(durable.nodes)) {
-    if (stalledAt > Math.max(orderValidUntil(before, node.name), deviceMayActUntil(before, node.name))) continue;
-    // an open order keeps its age; the waits after an ended one restart (F1)
-    const limitMs = isOpen(node.power?.order) ? byMs : Number.POSITIVE_INFINITY;
+    const validUntil = orderValidUntil(before, node.name);
+    if (stalledAt > Math.max(validUntil, deviceMayActUntil(before, node.name))) continue;
+    // F1: the hold after an ended order restarts. Otherwise the order keeps its age, or recurring stalls would block fencing.
+    const limitMs = stalledAt <= validUntil && !isOpen(node.power?.order) ? Number.POSITIVE_INFINITY : byMs;
     state = withNode(state, { ...node, power: shiftedOrder(node.power, (since) => -Math.min(limitMs, now - since)) });
   }
   if (stalledAt <= restoredUntil(before)) state = restartRestoreWait(state, now); // mutant: clock-late/restored
