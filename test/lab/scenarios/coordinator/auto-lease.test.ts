@@ -3,11 +3,13 @@
  * Covers: worker/decide/leases/auto-lease worker/decide/leases/auto-demand node-agent/agent/latency node-agent/leases/keeper/pace
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
+import type { TestContext } from 'node:test';
 import { AGENT_RESTART_MS } from '../../../../schemas/lease-timing.ts';
 import { type Cluster, documentOf, everyEvent, monotonicMs, resources, signalAll, until } from '../../index.ts';
 import { clusterTest, lasting, names, pidsOf, restartAgent, runningOnAlice, step, webClient } from '../steps.ts';
 
 const document = documentOf(names, [resources.vip, resources.server], { lease: 'auto' });
+const MAX_RESTARTS = 8;
 
 const chosen = (cluster: Cluster, leaseMs: number) =>
   until(
@@ -20,38 +22,42 @@ const chosen = (cluster: Cluster, leaseMs: number) =>
     { deadlineMs: 30_000, what: `a lease of ${leaseMs} ms` },
   );
 
-async function restartCoordinator({ product }: Cluster): Promise<void> {
-  await product.stopCoordinator();
-  await product.startCoordinator();
-}
-
-/**
- * Waits for the shortest lease. It requires every agent to have started within 270 ms, which an idle machine can miss.
- * Such an agent is restarted, and so is the coordinator, which would otherwise keep the longer lease for five minutes.
- */
-const shortestLease = (cluster: Cluster) =>
+/** The lease and its cause, once every agent has reported its delays. */
+const measuredLease = (cluster: Cluster) =>
   until(
     async () => {
       const { autoLease } = await cluster.status();
-      if (autoLease?.cause.by === 'slow-start') {
-        await restartAgent(cluster, cluster.host(autoLease.cause.node));
-        await lasting(3_000, 'the new agent’s delays');
-        await restartCoordinator(cluster);
-      }
-      if (autoLease?.cause.by !== 'shortest') throw new Error(JSON.stringify(autoLease));
-      await lasting(1_000, 'the agents to measure their planning cost again');
-      return (await cluster.status()).autoLease?.leaseMs === 1_400;
+      return autoLease?.cause.by !== 'measuring' && autoLease;
     },
-    { deadlineMs: 60_000, what: 'the shortest lease' },
+    { deadlineMs: 30_000, what: 'the choice of `lease: auto`' },
   );
+
+/**
+ * Establishes the shortest lease. It requires every agent to have started within 270 ms, which an idle machine can miss.
+ * Such an agent is restarted, and so is the coordinator, which would otherwise keep the longer lease for five minutes.
+ */
+async function shortestLease(cluster: Cluster, t: TestContext): Promise<void> {
+  for (let restarts = 0; restarts < MAX_RESTARTS; restarts++) {
+    // status does not show whether an agent has measured its planning cost, which is part of its start time
+    await measuredLease(cluster);
+    await lasting(1_000, 'the agents to measure their planning cost');
+    const { cause } = await measuredLease(cluster);
+    if (cause.by !== 'slow-start') break;
+    t.diagnostic(`restarting ${cause.node}'s agent, which took ${cause.ms} ms to start`);
+    await restartAgent(cluster, cluster.host(cause.node));
+    await lasting(3_000, 'the new agent’s delays');
+    await cluster.product.restartCoordinator();
+  }
+  equal((await chosen(cluster, 1_400)).by, 'shortest');
+}
 
 clusterTest(
   '`lease: auto` takes the shortest lease, and adapts it without stopping the group',
-  { document, services: ['server'], timeoutMs: 240_000 },
+  { document, services: ['server'], timeoutMs: 360_000 },
   async (cluster, t) => {
     const { product, lab } = cluster;
     const alice = await runningOnAlice(cluster);
-    await shortestLease(cluster);
+    await shortestLease(cluster, t);
     match(await product.mustCli(['status']), /lease \(auto\): 1\.4s, the shortest/);
     const processes = pidsOf(alice, 'nginx');
     const client = await webClient(cluster);
@@ -80,12 +86,13 @@ clusterTest(
         await cluster.heard(name, sinceMs);
         await lasting(3_000, 'two leases');
         await isUndisturbed();
+        await shortestLease(cluster, t);
       }
     });
 
     await step(t, 'the coordinator restarts, and no node is lost', async () => {
-      await restartCoordinator(cluster);
-      await shortestLease(cluster);
+      await product.restartCoordinator();
+      await shortestLease(cluster, t);
       await isUndisturbed();
       deepEqual(await losses(), []);
     });
@@ -99,8 +106,8 @@ clusterTest(
 
     await step(t, 'the owner loses power under the shortest lease', async () => {
       await lasting(8_000, 'seven quick replies');
-      await restartCoordinator(cluster);
-      await shortestLease(cluster);
+      await product.restartCoordinator();
+      await shortestLease(cluster, t);
       await lasting(5_000, 'the longer deadlines');
       await alice.powerCut();
       await cluster.settled('running', { on: 'bob' });

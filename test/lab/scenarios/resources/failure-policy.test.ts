@@ -117,8 +117,8 @@ clusterTest(
     equal(warned.code, 1, warned.line);
     match(warned.line, /WARNING.*degraded/);
 
-    equal((await ocf(alice, { agent: 'holdfast-test:daemon', params: {} }, 'start', 'daemon')).code, 0);
     const startedMs = monotonicMs();
+    equal((await ocf(alice, { agent: 'holdfast-test:daemon', params: {} }, 'start', 'daemon')).code, 0);
     await cluster.event('resource.recovered', { node: 'alice', resource: 'daemon' });
     ok(monotonicMs() - startedMs > 1_500, 'not before four good monitors in a row');
     await cluster.settled('running', { on: 'alice' });
