@@ -245,7 +245,7 @@ export class Engine {
     return isShort ? this.#pausedMs + renewMs : TICK_LATE_MS;
   }
 
-  /** Without a timer, silence is indistinguishable from a clock step. So an overslept tick also restarts all waits. */
+  /** Without a timer, silence is indistinguishable from a clock step. So an overslept tick also restarts the waits (C4). */
   #decideLate(byMs: number, at: number): void {
     this.#sleep.disturbed(timingOf(this.#state), this.#time.elapsed());
     this.#decide({ type: 'late', byMs, slept: this.#isAsleep }, at);

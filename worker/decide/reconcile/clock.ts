@@ -100,9 +100,14 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
   const running = (name: string) => durable.groups[name]?.lease?.epoch !== volatile.expired[name];
   const quarantineEnd = ({ readyAt, lastSeenAt }: NodeLive) =>
     stalledAt <= readyAt ? now + Math.max(0, readyAt - lastSeenAt) : readyAt;
+  // these waits are long, so recurring stalls would never let them end if they restarted
+  const extended = <T extends { readonly since: number }>(wait: T): T => ({
+    ...wait,
+    since: Math.min(now, wait.since + byMs),
+  });
   let state = withVolatile(before, {
-    better: {},
-    awaited: {},
+    better: mapValues(volatile.better, extended),
+    awaited: mapValues(volatile.awaited, extended),
     startedAt: stalledAt - volatile.startedAt <= timing.leaseMs ? now : volatile.startedAt,
     // mutant: clock-late/doubt
     doubtUntil: stalledAt <= volatile.doubtUntil ? now + doubtMs(before) : volatile.doubtUntil,

@@ -24,9 +24,19 @@ describe('failback', () => {
     cluster.runFor(SOON_MS);
     cluster.now += MINUTE_MS;
     cluster.handle({ type: 'late', byMs: MINUTE_MS });
-    cluster.runFor(MINUTE_MS - 1_000);
+    cluster.runFor(MINUTE_MS - SOON_MS - 1_000);
     equal(cluster.place('db'), 'bob');
     cluster.runFor(SOON_MS);
+    equal(cluster.place('db'), 'alice');
+  });
+
+  test('moves a group back although the coordinator stalls every 25 s', () => {
+    const cluster = displaced();
+    for (let stall = 0; stall < 3; stall++) {
+      cluster.runFor(25_000);
+      cluster.now += 1_500;
+      cluster.handle({ type: 'late', byMs: 1_500 });
+    }
     equal(cluster.place('db'), 'alice');
   });
 
