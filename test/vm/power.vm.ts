@@ -2,7 +2,8 @@
 import { equal } from 'node:assert/strict';
 import type { ClusterEvent } from '../../schemas/events.ts';
 import { monotonicMs } from '../lab/index.ts';
-import { GROUP } from './cluster/cluster.ts';
+import { GROUP, type VmCluster } from './cluster/cluster.ts';
+import type { Stage } from './cluster/play.ts';
 import { scenario } from './cluster/scenario.ts';
 import { type LinkName, linkNames } from './machines/network.ts';
 
@@ -48,21 +49,38 @@ for (const [returns, whose] of [
     },
   );
 
+/** Cuts the owner's cables until the other node runs the group. */
+async function isolateOwner({ cluster, owner, other }: Stage, links: readonly LinkName[]): Promise<void> {
+  await Promise.all(links.map(async (link) => await owner.cut(link)));
+  await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 180_000 });
+  equal((await cluster.product.why(GROUP)).lastGrant?.cause, 'lease-expired');
+  await Promise.all(links.map(async (link) => await owner.repair(link)));
+  await owner.ready();
+  await cluster.demoted(owner);
+  await cluster.configure({});
+}
+
+/** Otherwise the agents could still reach each other on the other network, and the owner would continue on promises. */
+const requireUplink = async (cluster: VmCluster) => await cluster.configure({ requiresUplink: true });
+
 for (const [cables, links] of [
   ['LAN cable', ['lan']],
   ['cables, all of them', linkNames],
 ] as const satisfies readonly (readonly [string, readonly LinkName[]])[])
   scenario(
     `the primary loses its ${cables}: it gives everything up, and the other node is promoted`,
-    async ({ cluster, owner, other }) => {
-      await Promise.all(links.map(async (link) => await owner.cut(link)));
-      await cluster.product.settled(GROUP, 'running', { on: other.name, deadlineMs: 180_000 });
-      equal((await cluster.product.why(GROUP)).lastGrant?.cause, 'lease-expired');
-      await Promise.all(links.map(async (link) => await owner.repair(link)));
-      await owner.ready();
-      await cluster.demoted(owner);
-      await cluster.configure({});
-    },
-    // the agents still reach each other on the other network, where the owner could continue on promises
-    async (cluster) => await cluster.configure({ requiresUplink: true }),
+    async (stage) => await isolateOwner(stage, links),
+    requireUplink,
   );
+
+scenario(
+  'a frozen primary detaches its disk slowly: its replica resynchronizes without a split brain',
+  async (stage) => {
+    // the disk stays Failed while this handler runs
+    const handler = 'pri-on-incon-degr "touch /run/detaching; sleep 20";';
+    await stage.owner.mustExec(`sed -i '/handlers {/a ${handler}' /etc/drbd.d/r0.res`);
+    await isolateOwner(stage, linkNames);
+    await stage.owner.mustExec(`rm /run/detaching && sed -i '/pri-on-incon-degr/d' /etc/drbd.d/r0.res`);
+  },
+  requireUplink,
+);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { noCgroups, testCgroups, until } from '../../system/testing/system.ts';
 import type { Outcome } from '../resource.ts';
-import { dumpXml, events84, type FakeDrbd, type FakeState } from '../testing/drbd.ts';
+import { DETACHES, dumpXml, events84, type FakeDrbd, type FakeState } from '../testing/drbd.ts';
 import { create, createdOn, fakeDrbd } from '../testing/drbd-resource.ts';
 import { drbdResources } from './drbd.ts';
 
@@ -196,11 +196,25 @@ describe('a DRBD resource', { skip: noCgroups() ?? false }, () => {
     assert.deepEqual(fake.log, ['drbdsetup detach 0 --force']);
   });
 
+  it('forced stop: writes stay frozen while the disk is Failed, and resume once it is Diskless', async () => {
+    const fake = fakeDrbd();
+    const frozen = { role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' };
+    fake.acceptCommands();
+    fake.setState(events84(frozen));
+    fake.onCommand('detach', DETACHES.replace('Diskless', 'Failed'));
+    const resource = await resourceOf(fake);
+    assert.equal((await resource.forceStop(AbortSignal.timeout(500))).ok, false);
+    assert.doesNotMatch(fake.log.join(), /resume-io/);
+    fake.setState(events84({ ...frozen, disk: 'Diskless' }));
+    assert.deepEqual(await resource.forceStop(signal()), { ok: true });
+    assert.deepEqual(fake.log.slice(-2), ['drbdsetup resume-io 0', 'drbdsetup secondary 0']);
+  });
+
   it('forced stop: commands run outside the cgroup that the guard kills', async () => {
     const fake = fakeDrbd();
     fake.acceptCommands();
     fake.setState(events84({ role: 'Primary', suspended: 'fencing', connection: 'Connecting', peerDisk: 'DUnknown' }));
-    fake.onCommand('detach', 'cat /proc/self/cgroup > "$1/cgroup"');
+    fake.onCommand('detach', `cat /proc/self/cgroup > "$1/cgroup"; ${DETACHES}`);
     assert.deepEqual(await (await resourceOf(fake)).forceStop(signal()), { ok: true });
     assert.equal(
       readFileSync(join(fake.dir, 'cgroup'), 'utf8'),

@@ -241,15 +241,29 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   async #detach(resource: DrbdResourceState, signal: AbortSignal): Promise<Outcome | undefined> {
     this.#drbd.pending.add(this.#name, 'down', this.#context.log);
     // skip volumes that an earlier attempt detached: the whole sequence must fit into one attempt
-    const attached = minorsOf(resource, ({ disk }) => disk !== 'Diskless');
-    const detached =
-      attached.length === 0
-        ? undefined
-        : await this.#setupEach(attached, (minor) => ['detach', minor, '--force'], signal);
-    if (detached !== undefined && detached.code !== 0)
-      return fail(explainDrbdError(this.#name, detached).reason, 'soft', detached.output);
+    const attached = attachedMinors(resource);
+    if (attached.length > 0) {
+      const detached = await this.#setupEach(attached, (minor) => ['detach', minor, '--force'], signal);
+      if (detached.code !== 0) return fail(explainDrbdError(this.#name, detached).reason, 'soft', detached.output);
+      const diskless = await this.#awaitDiskless(signal);
+      if (!diskless.ok) return diskless;
+    }
     await this.#setupEach(minorsOf(resource), (minor) => ['resume-io', minor], signal);
     return undefined;
+  }
+
+  /**
+   * A forced detach returns while the disk is Failed, which lasts at least as long as the handler `pri-on-incon-degr` runs. `resume-io` would
+   * still write a new generation to that disk (drbd_nl.c, drbd_adm_resume_io), and DRBD would later report a split brain.
+   */
+  async #awaitDiskless(signal: AbortSignal): Promise<Outcome> {
+    while (!signal.aborted) {
+      const seen = await this.#readState({});
+      if ('problem' in seen) return fail(seen.problem);
+      if (seen.resource === undefined || attachedMinors(seen.resource).length === 0) return { ok: true };
+      await this.#awaitChange(signal);
+    }
+    return fail(`${this.#name} is still detaching its disk`);
   }
 
   /** Modules before 9.1.7 do not know `--force`; those are demoted without it. */
@@ -336,3 +350,5 @@ function minorsOf({ devices }: DrbdResourceState, which: (device: { disk: string
     device.minor !== undefined && which(device) ? [`${device.minor}`] : [],
   );
 }
+
+const attachedMinors = (resource: DrbdResourceState) => minorsOf(resource, ({ disk }) => disk !== 'Diskless');

@@ -99,6 +99,9 @@ echo "$name $*" >> "$dir/log"
 exit 0
 `;
 
+/** The script of a `detach` that has finished when it returns. */
+export const DETACHES = `sed -i 's/ disk:[A-Za-z]*/ disk:Diskless/' "$1/state"`;
+
 /** DRBD on a machine that has none. */
 export class FakeDrbd {
   readonly dir: string = mkdtempSync(join(tmpdir(), 'hf-drbd-'));
@@ -161,12 +164,13 @@ export class FakeDrbd {
     this.#write(`on-${command}`, script);
   }
 
-  /** Makes `primary`, `secondary` and `up` succeed and change the state, like the real commands. */
+  /** Makes `primary`, `secondary`, `up` and `detach` succeed and change the state, like the real commands. */
   acceptCommands(shown: FakeState = {}): void {
     const becomes = (role: string) => `cat > "$1/state" <<'END'\n${events84({ ...shown, role }).join('\n')}\nEND\n`;
     this.onCommand('primary', becomes('Primary'));
     this.onCommand('secondary', becomes('Secondary'));
     this.onCommand('up', becomes('Secondary'));
+    this.onCommand('detach', DETACHES);
   }
 
   /** The commands that would change something, in order. */
