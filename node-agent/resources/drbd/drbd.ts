@@ -212,7 +212,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
 
   /**
    * DRBD 9 can be demoted by force: open files get errors. 8.4 cannot, and processes that wait for a frozen Primary cannot even be killed. There
-   * the disk is detached by force: with neither peer nor disk, all waiting writes fail, none of which was acknowledged. Then it is demoted and
+   * the disk is detached by force: with neither peer nor disk, the waiting writes end, and their killed processes exit. Then it is demoted and
    * taken down, because it has to attach again.
    */
   protected async runForceStop(signal: AbortSignal): Promise<Outcome> {
@@ -234,13 +234,13 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   }
 
   /**
-   * Fails the waiting writes, none of which was acknowledged.
+   * Ends the waiting writes, none of which was acknowledged.
    * @returns the failure if the disk is still attached. Nothing is resumed then: the waiting writes would reach the disk, and the replicas would
    * diverge.
    */
   async #detach(resource: DrbdResourceState, signal: AbortSignal): Promise<Outcome | undefined> {
     this.#drbd.pending.add(this.#name, 'down', this.#context.log);
-    // skip volumes that an earlier attempt detached: the whole sequence must fit into one attempt
+    // skip volumes that an earlier attempt detached, so that short attempts make progress
     const attached = attachedMinors(resource);
     if (attached.length > 0) {
       const detached = await this.#setupEach(attached, (minor) => ['detach', minor, '--force'], signal);
@@ -263,7 +263,9 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
       if (seen.resource === undefined || attachedMinors(seen.resource).length === 0) return { ok: true };
       await this.#awaitChange(signal);
     }
-    return fail(`${this.#name} is still detaching its disk`);
+    return fail(
+      `${this.#name} is still detaching its disk; if that lasts, reset this machine, because resuming I/O would cause a split brain`,
+    );
   }
 
   /** Modules before 9.1.7 do not know `--force`; those are demoted without it. */
