@@ -63,7 +63,7 @@ export const CLUSTER_EVENTS = {
   ),
   'coordinator.clock-stepped/forward': warning(
     (p: { byMs: number }) =>
-      `the coordinator was suspended, or its clock jumped forward, for ${p.byMs} ms or more; all timers restart`,
+      `the coordinator was suspended, or its clock jumped forward, for ${p.byMs} ms or more; lease timeouts restart`,
   ),
   'coordinator.limit-near': warning((p: { usage: Usage }) => `${exceedsText(p.usage)}; ${usageAdvice(p.usage)}`),
 

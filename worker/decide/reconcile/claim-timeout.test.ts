@@ -65,13 +65,13 @@ describe('a chosen node that does not claim its group', () => {
     deepEqual([mayClaim(cluster, 'bob'), mayClaim(cluster, 'carol')], ['never', 'after']);
   });
 
-  test('keeps its remaining time when the coordinator stalls or its clock steps', () => {
+  test('gets one more lease when the coordinator stalls or its clock steps', () => {
     const cluster = moving();
     waits(cluster, CLAIM_TIMEOUT_MS - 2);
     cluster.now += 60_000;
     cluster.handle({ type: 'late', byMs: 60_000 });
     deepEqual(cluster.group().failures, {});
-    waits(cluster, 2);
+    waits(cluster, TAKEOVER_MS);
     deepEqual(Object.keys(cluster.group().failures), ['bob']);
   });
 });

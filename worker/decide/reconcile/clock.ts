@@ -1,9 +1,10 @@
-/** C4: when the coordinator's wall clock steps or its process stalls, the waits measured by that clock restart. */
+/** C4: when the coordinator's wall clock steps or its process stalls, the waits measured by that clock restart or are extended. */
 
 import { trialText } from '../../../messages/operations.ts';
 import type { Operation } from '../../../schemas/api/api.ts';
 import { restoredUntil, withoutEpochRequest } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
+import { nodeTimeoutMs } from '../leases/liveness.ts';
 import { deviceMayActUntil, isOpen, orderValidUntil, reconnectMs } from '../leases/power-off.ts';
 import { doubtMs } from '../leases/short.ts';
 import type { Outcome } from '../model/events.ts';
@@ -100,10 +101,11 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
   const running = (name: string) => durable.groups[name]?.lease?.epoch !== volatile.expired[name];
   const quarantineEnd = ({ readyAt, lastSeenAt }: NodeLive) =>
     stalledAt <= readyAt ? now + Math.max(0, readyAt - lastSeenAt) : readyAt;
-  // these waits are long, so recurring stalls would never let them end if they restarted
-  const extended = <T extends { readonly since: number }>(wait: T): T => ({
-    ...wait,
-    since: Math.min(now, wait.since + byMs),
+  // These waits are long, so recurring stalls would never let them end if they restarted. The added node timeout
+  // reveals whether the awaited node has died during the stall.
+  const extended = ({ node, since }: { node: string; since: number }) => ({
+    node,
+    since: Math.min(now, since + byMs + nodeTimeoutMs(before, node)),
   });
   let state = withVolatile(before, {
     better: mapValues(volatile.better, extended),

@@ -24,7 +24,7 @@ describe('failback', () => {
     cluster.runFor(SOON_MS);
     cluster.now += MINUTE_MS;
     cluster.handle({ type: 'late', byMs: MINUTE_MS });
-    cluster.runFor(MINUTE_MS - SOON_MS - 1_000);
+    cluster.runFor(MINUTE_MS - 1_000);
     equal(cluster.place('db'), 'bob');
     cluster.runFor(SOON_MS);
     equal(cluster.place('db'), 'alice');
@@ -38,6 +38,17 @@ describe('failback', () => {
       cluster.handle({ type: 'late', byMs: 1_500 });
     }
     equal(cluster.place('db'), 'alice');
+  });
+
+  test('does not move a group to a node that died during a stall at the end of the delay', () => {
+    const cluster = displaced();
+    cluster.runFor(MINUTE_MS - 200);
+    const { epoch } = cluster.state.durable.groups.db.lease;
+    cluster.kill('alice');
+    cluster.now += MINUTE_MS;
+    cluster.handle({ type: 'late', byMs: MINUTE_MS });
+    cluster.runFor(MINUTE_MS);
+    deepEqual([cluster.place('db'), cluster.state.durable.groups.db.lease.epoch], ['bob', epoch]);
   });
 
   test('moves a group back once the better node has been eligible for the delay, as a planned move with a reason', () => {
