@@ -54,9 +54,10 @@ export class DataWatch {
     const poll = () => {
       const lines = (rest + buffer.toString('latin1', 0, readSync(file, buffer))).split('\n');
       rest = lines.pop() ?? '';
-      // a reset in the middle of a line leaves half a line
-      const report = lines.findLast((line) => line.startsWith('.'));
-      if (report === undefined) return;
+      const line = lines.findLast((one) => one.includes('.'));
+      if (line === undefined) return;
+      // a reset can truncate a report, which then precedes the next boot's first one on the same line
+      const report = line.slice(line.lastIndexOf('.'));
       const atMs = monotonicMs();
       if (atMs - (this.#reportedMs.get(name) ?? atMs) > SILENT_MS) open = new Map();
       this.#reportedMs.set(name, atMs);

@@ -91,6 +91,7 @@ export class Rack {
     await mkdir(place, { recursive: true });
     for (const machine of this.machines) {
       if (existsSync(machine.consoleFile)) await copyFile(machine.consoleFile, join(place, `${machine.name}.console`));
+      if (existsSync(machine.witnessFile)) await copyFile(machine.witnessFile, join(place, `${machine.name}.witness`));
       if (!machine.on) continue;
       const facts = await machine.exec(FACTS, { deadlineMs: 30_000 }).catch((cause) => ({ stdout: String(cause) }));
       await writeFile(join(place, `${machine.name}.facts`), facts.stdout);
