@@ -54,14 +54,13 @@ export class DataWatch {
     const poll = () => {
       const lines = (rest + buffer.toString('latin1', 0, readSync(file, buffer))).split('\n');
       rest = lines.pop() ?? '';
-      const line = lines.findLast((one) => one.includes('.'));
-      if (line === undefined) return;
       // a reset can truncate a report, which then precedes the next boot's first one on the same line
-      const report = line.slice(line.lastIndexOf('.'));
+      const report = lines.flatMap((line) => line.split(/\.(?=\s|$)/).slice(1)).at(-1);
+      if (report === undefined) return;
       const atMs = monotonicMs();
       if (atMs - (this.#reportedMs.get(name) ?? atMs) > SILENT_MS) open = new Map();
       this.#reportedMs.set(name, atMs);
-      const has = report.trim().split(' ').slice(1);
+      const has: readonly string[] = report.match(/\S+/g) ?? [];
       for (const resource of open.keys()) if (!has.includes(resource)) open.delete(resource);
       for (const resource of has) {
         const stretch = open.get(resource) ?? { machine: name, resource, fromMs: atMs, toMs: atMs };

@@ -101,8 +101,8 @@ export function onLate(before: ClusterState, byMs: number, now: number): Outcome
   const running = (name: string) => durable.groups[name]?.lease?.epoch !== volatile.expired[name];
   const quarantineEnd = ({ readyAt, lastSeenAt }: NodeLive) =>
     stalledAt <= readyAt ? now + Math.max(0, readyAt - lastSeenAt) : readyAt;
-  // These waits are long, so recurring stalls would never let them end if they restarted. The added node timeout
-  // reveals whether the awaited node has died during the stall.
+  // These waits are long, so even rare stalls would never let them end if they restarted. The added node timeout
+  // gives time to detect that the awaited node has died during the stall.
   const extended = ({ node, since }: { node: string; since: number }) => ({
     node,
     since: Math.min(now, since + byMs + nodeTimeoutMs(before, node)),
