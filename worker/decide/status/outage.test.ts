@@ -222,3 +222,13 @@ test('a group whose owner hosts the coordinator has no takeover', () => {
   const { takeover, reasonCode } = withPlace(statusOf(state, now), { node: 'alice' }).groups.db?.outage ?? {};
   deepEqual([takeover, reasonCode], [false, 'hosts-coordinator']);
 });
+
+test('unreported promises are inconclusive for two leases after a grant, because a rival claimant refuses them for one', () => {
+  const cluster = TestCluster.running('alice');
+  const { grantedAt } = cluster.lease();
+  while (cluster.now <= grantedAt + 2 * leaseMs) {
+    equal(outage(cluster).settling, true, `${cluster.now - grantedAt} ms after the grant`);
+    running(cluster, false, 1);
+  }
+  deepEqual([outage(cluster).reasonCode, outage(cluster).settling], ['not-promised', undefined]);
+});

@@ -84,11 +84,11 @@ function isSettling({ volatile }: ClusterState, { name }: GroupRecord, lease: Le
 
 /**
  * True if the owner has had no time to report its promises. It does so in its second renewal after a grant, a change of
- * voters or a coordinator start.
+ * voters or a coordinator start. A voter that lost the claim for the group refuses promises for one lease (P1).
  */
 function isYoung({ volatile }: ClusterState, { name }: GroupRecord, lease: Lease, now: number): boolean {
   const votersAt = volatile.renewals[name]?.votersAt ?? 0;
-  return now - Math.max(lease.grantedAt, volatile.startedAt, votersAt) <= lease.leaseMs;
+  return now - Math.max(lease.grantedAt + lease.leaseMs, volatile.startedAt, votersAt) <= lease.leaseMs;
 }
 
 /** The time that owners need to reach a node that has returned. */

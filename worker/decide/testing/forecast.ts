@@ -46,7 +46,7 @@ export const endpoint = { addresses: ['198.51.100.1'], port: 7480, key: 'A'.repe
 /** As `running`, and for some time: every node listens for its peers, and alice says whether the other voters have promised. */
 export function promised(backed: boolean, wanted?: Config): TestCluster {
   const cluster = running(wanted);
-  for (let second = 0; second < 6; second++) {
+  for (let second = 0; second < 9; second++) {
     cluster.wait(1_000);
     for (const node of ['bob', 'carol']) cluster.report(node, { endpoint });
     cluster.renew('alice', cluster.lease().epoch, {
