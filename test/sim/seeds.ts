@@ -302,4 +302,9 @@ export const FAILED: readonly FailedSeed[] = [
     power: true,
     workloads: true,
   },
+  {
+    bug: 'the simulator expected a group of addresses to wait for a moved volume',
+    seed: 50_000_118,
+    edited: true,
+  },
 ];

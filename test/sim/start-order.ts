@@ -1,6 +1,6 @@
 /**
  * Checks the start order after an edit: if a volume moves to a group that its old group is `after`, the old group
- * starts nothing until the new group has the volume up.
+ * starts nothing until the new group has the volume up. A group in which nothing depends on the volume is exempt.
  */
 import type { RunOutcome, RunState } from '../../node-agent/groups/runner/runner.ts';
 import { DEFERS_STARTS } from '../../schemas/wire/capabilities.ts';
@@ -63,9 +63,13 @@ function movesBetween(before: Durable, after: Durable): Move[] {
     if (lease === null || lease.released || !before.nodes[lease.owner]?.abilities?.includes(DEFERS_STARTS)) return [];
     const groups = after.config?.groups ?? {};
     const awaited = groups[name]?.after.flatMap((other) => groups[other]?.resources ?? []) ?? [];
-    const volumes = before.config?.groups[old.name]?.resources.filter(({ type }) => type === 'ocf') ?? [];
-    return volumes
-      .filter(({ id }) => awaited.some((one) => one.id === id))
+    const declared = before.config?.groups[old.name]?.resources ?? [];
+    const hasDependant = (index: number) => {
+      const earlier = declared.slice(0, index).map(({ id }) => id);
+      return groups[name]?.resources.some(({ id, type }) => type !== 'vip' && !earlier.includes(id));
+    };
+    return declared
+      .filter(({ id, type }, index) => type === 'ocf' && awaited.some((one) => one.id === id) && hasDependant(index))
       .map(({ id }) => ({ from: leaseOf(old), epoch: lease.epoch, volume: id, revision: after.revision }));
   });
 }
