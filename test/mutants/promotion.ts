@@ -69,6 +69,14 @@ export const PROMOTION: readonly Mutant[] = [
     check: [FAILOVER_TEST, 'a standby that never replicated is no successor'],
   },
   {
+    name: 'promotion/consent',
+    rule: 'promote',
+    guard: 'a consent to data loss covers one promotion',
+    edit: set('value', 'true'),
+    why: 'a forced primary that has lost its data is promoted again, and its standbys drop theirs',
+    check: [FAILOVER_TEST, 'a consent to data loss covers one promotion'],
+  },
+  {
     name: 'promotion/stale',
     rule: 'promote',
     guard: 'a standby stops being current when it has no link, or lags, under a healthy primary',

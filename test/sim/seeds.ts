@@ -307,4 +307,9 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 50_000_118,
     edited: true,
   },
+  {
+    bug: 'a consent to data loss covered a second promotion, after the first primary had lost its data',
+    seed: 51_000_895,
+    database: true,
+  },
 ];

@@ -51,7 +51,7 @@ export function promotionViolation(candidate: Candidate): PromotionViolation | u
   const isAdopted = roles.isDoubted || (promoter.lease === null && roles.promotion?.hasEnded !== true);
   if (member?.role === 'promoted' && isAdopted) return undefined;
   if (member?.role === 'stopped') return { kind: 'stopped', heldFor: startHeldFor(state, database, node, now) };
-  if (acceptsLoss(promoter, node)) return undefined;
+  if (acceptsLoss(promoter, database, node)) return undefined;
   // a real node reports its role with or before the state of its instance; that of a forecast has none
   if (member === undefined) return roles.isDoubted ? { kind: 'restored' } : undefined;
   const verdict = verdictOnData(candidate, member);
@@ -62,8 +62,11 @@ export function promotionViolation(candidate: Candidate): PromotionViolation | u
   return needsNoScore || allowsPromotion(score) ? undefined : { kind: 'score', score }; // mutant: promotion/score
 }
 
-export const acceptsLoss = ({ target }: GroupRecord, node: string): boolean =>
-  target?.node === node && target.acceptsLoss === true;
+/** The consent covers one promotion. The move may outlast it, and a second one would discard the new primary's writes. */
+export function acceptsLoss({ target }: GroupRecord, { roles }: Database, node: string): boolean {
+  if (target?.node !== node || target.acceptsLoss !== true) return false;
+  return roles.promotion?.forcedBy !== target.operation; // mutant: promotion/consent
+}
 
 function verdictOnData(candidate: Candidate, member: Member): Verdict {
   const { database, node } = candidate;

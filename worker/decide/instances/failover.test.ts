@@ -2,6 +2,7 @@
 import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
+import type { Report } from '../../../schemas/wire/report.ts';
 import type { RoleReport } from '../../../schemas/wire/roles.ts';
 import { statusOf } from '../cluster-status.ts';
 import { withDurable, withGroup, withNode } from '../model/records.ts';
@@ -40,6 +41,40 @@ for (const link of ['down', 'stalled'] as const)
     cluster.move('bob', { acceptsLoss: true });
     match(cluster.finish(), /^succeeded: runs on bob/);
   });
+
+/** The promoting group never finishes its start, so a move to it stays open. */
+class SlowStart extends ClusterWithDatabase {
+  isSlow = false;
+
+  override report(node: string, fields: Partial<Report> = {}) {
+    if (!this.isSlow || fields.groups === undefined) return super.report(node, fields);
+    const groups = fields.groups.map((one) =>
+      one.group === 'db' && one.state === 'running' ? ({ ...one, state: 'starting' } as const) : one,
+    );
+    return super.report(node, { ...fields, groups });
+  }
+}
+
+test('a consent to data loss covers one promotion, although its move has not ended', () => {
+  const cluster = new SlowStart({ persistence: 'none' });
+  cluster.standbys({ link: 'down' });
+  cluster.runSeconds(8);
+  cluster.crash('alice');
+  assertNeedsOperator(cluster, 'bob');
+  cluster.isSlow = true;
+  equal(cluster.move('bob', { acceptsLoss: true }), '');
+  cluster.untilPromotions(2);
+  cluster.standbys({ link: 'up' });
+  cluster.runSeconds(8);
+  equal(cluster.operation('op').state, 'running');
+  // bob's server restarts empty under the same lease, after carol has detached
+  cluster.standbys({ link: 'down' });
+  cluster.crashServer('bob');
+  cluster.server('bob').wasPromoted = false;
+  cluster.untilPromotions(3);
+  equal(cluster.history[0], 'alice bob carol');
+  match(cluster.finish(), /^failed/);
+});
 
 test('a standby counts again once it has caught up', () => {
   const cluster = new ClusterWithDatabase();

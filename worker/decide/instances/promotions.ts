@@ -14,6 +14,8 @@ export interface Reported {
   readonly known: Member | undefined;
   /** The node has the lease under which it may be promoted. */
   readonly isOwner: boolean;
+  /** The move to this node that accepts data loss, if there is one. */
+  readonly forcedBy: string | undefined;
   /** Its agent reports how a promotion has ended. */
   readonly reportsDemotions: boolean;
   readonly isMultiPrimary: boolean;
@@ -67,14 +69,14 @@ function followPromotion(before: Roles, reported: Reported): Roles {
   const begins = isOwner && !isPrimary && (report.demotion === undefined || before.promotion === undefined);
   if (!begins && !isPrimary) return before;
   const isFirstSinceRestore = before.promotion === undefined && before.isDoubted;
-  const roles = begins ? withBeginning(isFirstSinceRestore ? withUnknownSources(before) : before, node) : before;
+  const roles = begins ? withBeginning(isFirstSinceRestore ? withUnknownSources(before) : before, reported) : before;
   return withDemotion(withPrimarySample(roles, report), report);
 }
 
 /** No other instance has replicated from the new primary yet. */
-function withBeginning(roles: Roles, writer: string): Roles {
+function withBeginning(roles: Roles, { node: writer, forcedBy }: Reported): Roles {
   const members = Object.entries(roles.members).map(([node, member]) => [node, { ...member, standing: undefined }]);
-  const promotion = { count: (roles.promotion?.count ?? 0) + 1 };
+  const promotion = { count: (roles.promotion?.count ?? 0) + 1, ...(forcedBy !== undefined && { forcedBy }) };
   return { ...roles, writer, promotion, members: Object.fromEntries(members) };
 }
 

@@ -11,7 +11,7 @@ import { isRunning } from '../leases/role-presence.ts';
 import { attributeOf, type Database, databasesOf, isDatabase, primaryOf, scoreAttribute } from '../model/databases.ts';
 import { computedOnce } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { type PromotionViolation, promotionViolation } from './eligibility.ts';
+import { acceptsLoss, type PromotionViolation, promotionViolation } from './eligibility.ts';
 import { isLasting, violationText } from './messages.ts';
 import { probedOn } from './standbys.ts';
 
@@ -72,9 +72,9 @@ function awaitsElection({ durable }: ClusterState, { name, roles }: Database, no
 /** True if the primary is gone and a move's target cannot be promoted. The move would block nodes and operators. */
 export function isTargetIneligible(state: ClusterState, promoter: GroupRecord, now: number): boolean {
   const { target } = promoter;
-  return (
-    target !== null && target.acceptsLoss !== true && lastingViolation(state, promoter, target.node, now) !== undefined
-  );
+  if (target === null) return false;
+  const isForced = databasesOf(state, promoter.name).every((database) => acceptsLoss(promoter, database, target.node));
+  return !isForced && lastingViolation(state, promoter, target.node, now) !== undefined;
 }
 
 /** The lasting reason, if any, why the node cannot take a group that has no owner. */

@@ -58,7 +58,7 @@ function withReport(state: ClusterState, group: GroupRecord, report: Report, ins
   const { node } = report;
   const before = trustedRoles(state, group);
   const version = before.version + 1;
-  const lease = promoterOf(state, group.name)?.lease ?? null;
+  const { lease = null, target = null } = promoterOf(state, group.name) ?? {};
   const isOwner = isHeldBy(lease, report);
   const score = scoreAttribute(state, group.name);
   const isFree = isOwner || promotableOf(state.durable.config?.groups[group.name])?.promotable !== true;
@@ -75,6 +75,7 @@ function withReport(state: ClusterState, group: GroupRecord, report: Report, ins
   roles = withPromotionReported(roles, {
     node,
     isOwner,
+    forcedBy: target?.node === node && target.acceptsLoss === true ? target.operation : undefined,
     report: instance,
     known: before.members[node],
     reportsDemotions: supports(report, PROBES_REPLICATION),

@@ -68,6 +68,8 @@ export interface Probed extends ReplicationReport {
 export interface Promotion {
   /** Increases with each promotion within one `life` of the roles. */
   readonly count: number;
+  /** The move whose consent to data loss this promotion has used. */
+  readonly forcedBy?: string;
   /** The primary had a probe. */
   readonly isProbed?: true;
   readonly timeline?: string | undefined;

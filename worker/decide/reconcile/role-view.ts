@@ -149,7 +149,9 @@ function replicationFor(subject: Subject, recipient: string): ReplicationView {
 function followersShown({ state, database, promoter, owner, now }: Subject, recipient: string): string[] | undefined {
   if (recipient === owner || recipient === primaryOf(database.roles) || !isPrimaryGone(state, database, now))
     return undefined;
-  return promoter !== undefined && acceptsLoss(promoter, recipient) ? [] : followersOf(state, database, recipient, now);
+  return promoter !== undefined && acceptsLoss(promoter, database, recipient)
+    ? []
+    : followersOf(state, database, recipient, now);
 }
 
 /** Followers lose nothing to a server that comes back from a crash with all its data. */
