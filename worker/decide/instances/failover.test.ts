@@ -42,7 +42,7 @@ for (const link of ['down', 'stalled'] as const)
     match(cluster.finish(), /^succeeded: runs on bob/);
   });
 
-/** The promoting group never finishes its start, so a move to it stays open. */
+/** While `isSlow`, the promoting group does not finish its start, so that a move stays open. */
 class SlowStart extends ClusterWithDatabase {
   isSlow = false;
 
@@ -75,6 +75,30 @@ test('a consent to data loss covers one promotion, although its move has not end
   equal(cluster.history[0], 'alice bob carol');
   match(cluster.finish(), /^failed/);
 });
+
+for (const [agents, released, outcome] of [
+  ['probing', [], /^succeeded: runs on bob/],
+  ['older', ['alice', ...STANDBYS], /^failed: bob can no longer take it/],
+] as const)
+  test(`with ${agents} agents a forced move ends, although its primary has no score and releases the group`, () => {
+    const cluster = new SlowStart({ persistence: 'crash', released });
+    cluster.standbys({ link: 'down' });
+    cluster.runSeconds(8);
+    cluster.crash('alice');
+    cluster.isSlow = true;
+    cluster.writesScores = false;
+    const { pg } = cluster.state.durable.groups;
+    cluster.state = withGroup(cluster.state, { ...pg, roles: { ...pg.roles, attributes: [] } });
+    cluster.runSeconds(15);
+    equal(cluster.move('bob', { acceptsLoss: true }), '');
+    cluster.untilPromotions(2);
+    cluster.runSeconds(3);
+    cluster.agent('bob').groups.delete('db');
+    cluster.agent('bob').releases.push({ group: 'db', epoch: cluster.lease('db').epoch });
+    cluster.server('bob').role = 'unpromoted';
+    cluster.isSlow = false;
+    match(cluster.finish(), outcome);
+  });
 
 test('a standby counts again once it has caught up', () => {
   const cluster = new ClusterWithDatabase();

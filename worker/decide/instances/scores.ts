@@ -73,8 +73,14 @@ function awaitsElection({ durable }: ClusterState, { name, roles }: Database, no
 export function isTargetIneligible(state: ClusterState, promoter: GroupRecord, now: number): boolean {
   const { target } = promoter;
   if (target === null) return false;
-  const isForced = databasesOf(state, promoter.name).every((database) => acceptsLoss(promoter, database, target.node));
-  return !isForced && lastingViolation(state, promoter, target.node, now) !== undefined;
+  if (target.acceptsLoss !== true) return lastingViolation(state, promoter, target.node, now) !== undefined;
+  if (currentOwner(state, promoter, now) !== undefined) return false;
+  return databasesOf(state, promoter.name).some((database) => {
+    if (acceptsLoss(promoter, database, target.node)) return false;
+    const violation = promotionViolation({ state, promoter, database, node: target.node, now });
+    // a forced primary may never get a score
+    return violation !== undefined && (violation.kind === 'score' || isLasting(violation));
+  });
 }
 
 /** The lasting reason, if any, why the node cannot take a group that has no owner. */

@@ -83,6 +83,8 @@ export class ClusterWithDatabase extends ClusterWithOperations {
   synchronous: string[] | undefined;
   /** No standby has a score while there is a primary, which gives it this `data-status` of heartbeat:pgsql. */
   unscored: string | undefined;
+  /** False: the OCF agents write no scores. */
+  writesScores = true;
   readonly #options: DatabaseOptions;
   readonly #servers = new Map<string, Server>();
   readonly #promoted: string[] = [];
@@ -389,7 +391,8 @@ export class ClusterWithDatabase extends ClusterWithOperations {
       session: `boot-${boots}`,
       role,
       prepared,
-      writes: hasScore ? [] : [score, ...status].map((write) => ({ ...write, seen: seen ?? null })),
+      writes:
+        hasScore || !this.writesScores ? [] : [score, ...status].map((write) => ({ ...write, seen: seen ?? null })),
       ...(role === 'promoted' && view && { monitored: view.life }),
     };
     if (!this.#probes(node)) return report;
