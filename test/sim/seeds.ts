@@ -312,4 +312,10 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 51_000_895,
     database: true,
   },
+  {
+    bug: 'the simulator expected a fencing by a node that a late device might still switch off',
+    seed: 50_000_836,
+    database: true,
+    power: true,
+  },
 ];

@@ -1,5 +1,6 @@
 /** Power fencing in a cluster with no other fault, where its outcome and its duration are known. */
 import { successor } from '../../../messages/takeover.ts';
+import { deviceMayActUntil } from '../../../worker/decide/leases/power-off.ts';
 import type { Faults } from '../faults/faults.ts';
 import { abstainedAfterMs } from '../faults/power.ts';
 import { DATA } from '../features.ts';
@@ -113,6 +114,13 @@ function scenariosOf(faults: Faults, rack: Rack): Record<string, Scenario> {
   return scenarios;
 }
 
+/** F1: after an order without a result, its target executes no automatic order while the device may still act. */
+function executorDelayMs({ cluster: { coordinator, hosts } }: Faults, owner: Host): number {
+  const state = coordinator.wake();
+  const times = hosts.flatMap((host) => (state && host !== owner ? deviceMayActUntil(state, host.name) : []));
+  return Math.max(...times) - coordinator.wall();
+}
+
 /** An owner fails so that only fencing frees its group, which must then start again without an operator. */
 export function expectFencing(faults: Faults, rack: Rack, done: () => void): void {
   const { cluster, random } = faults;
@@ -132,10 +140,11 @@ export function expectFencing(faults: Faults, rack: Rack, done: () => void): voi
   }
   const { name, group, owner, inject } = random.pick(possible);
   const [lease, boots, orders] = [cluster.leaseOf(group), owner.boots, rack.referee.orders];
+  const executorsReadyAt = world.now + executorDelayMs(faults, owner);
   const check = (since: number): void => {
     if (world.quiet) return;
     const bootedAt = hosts.map((host) => (host === owner ? since : host.bootedAt)).toSorted((a, b) => b - a);
-    const from = Math.max(since, (bootedAt[Math.floor(hosts.length / 2)] ?? 0) + MASS_LOSS_MS);
+    const from = Math.max(since, executorsReadyAt, (bootedAt[Math.floor(hosts.length / 2)] ?? 0) + MASS_LOSS_MS);
     if (hosts.some((host) => (host !== owner || owner.boots !== boots) && host.holdsAny(lease))) {
       if (rack.referee.orders > orders) world.count(`power: takeover after a ${name}`);
     } else if (world.now < from + FENCE_MS + 4 * timing.leaseMs) {
