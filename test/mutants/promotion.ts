@@ -74,7 +74,7 @@ export const PROMOTION: readonly Mutant[] = [
     guard: 'a consent to data loss covers one promotion',
     edit: set('value', 'true'),
     why: 'a forced primary that has lost its data is promoted again, and its standbys drop theirs',
-    check: [FAILOVER_TEST, 'a consent to data loss covers one promotion'],
+    check: [`${ROLES}/forced-promotion.test.ts`, 'a consent to data loss covers one promotion'],
   },
   {
     name: 'promotion/stale',
