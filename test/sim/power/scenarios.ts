@@ -1,6 +1,6 @@
 /** Power fencing in a cluster with no other fault, where its outcome and its duration are known. */
+import { isVerified } from '../../../messages/devices.ts';
 import { successor } from '../../../messages/takeover.ts';
-import { deviceMayActUntil } from '../../../worker/decide/leases/power-off.ts';
 import type { Faults } from '../faults/faults.ts';
 import { abstainedAfterMs } from '../faults/power.ts';
 import { DATA } from '../features.ts';
@@ -17,6 +17,8 @@ const FENCE_MS = 15_000;
 const STOP_FAILURE_MS = 30_000;
 /** For a hanging fence agent to time out, and for the next probe. */
 const DEVICE_RECOVERY_MS = 105_000;
+/** F1: the target of a failed or withdrawn order executes no automatic order for this long. */
+const DEVICE_LAG_MS = 60_000;
 
 /** Before the storm, the operator runs `node fence` for some unverified devices. Exactly the correct ones must pass. */
 export function verifyDevices(rack: Rack): void {
@@ -114,11 +116,17 @@ function scenariosOf(faults: Faults, rack: Rack): Record<string, Scenario> {
   return scenarios;
 }
 
-/** F1: after an order without a result, its target executes no automatic order while the device may still act. */
-function executorDelayMs({ cluster: { coordinator, hosts } }: Faults, owner: Host): number {
-  const state = coordinator.wake();
-  const times = hosts.flatMap((host) => (state && host !== owner ? deviceMayActUntil(state, host.name) : []));
-  return Math.max(...times) - coordinator.wall();
+/** The longest time for which F1 delays an executor of the owner's verified devices. */
+function executorDelayMs({ cluster }: Faults, owner: Host): number {
+  const { coordinator } = cluster;
+  const nodes = coordinator.wake()?.durable.nodes ?? {};
+  const devices = statusNow(cluster)?.nodes[owner.node]?.power?.devices ?? [];
+  const delays = devices.filter(isVerified).map(({ via }) => {
+    const order = nodes[via]?.power?.order;
+    const isUnproven = order?.phase === 'failed' || order?.phase === 'withdrawn';
+    return isUnproven ? order.since + DEVICE_LAG_MS - coordinator.wall() : 0;
+  });
+  return Math.max(0, ...delays);
 }
 
 /** An owner fails so that only fencing frees its group, which must then start again without an operator. */

@@ -27,7 +27,7 @@ export function orderValidUntil(state: ClusterState, node: string): number {
   return order === undefined ? 0 : order.since + order.holdMs; // mutant: hold-length
 }
 
-/** Until when a device may still switch the node off after an order without a result. */
+/** Until when a device may still switch the node off after a failed or withdrawn order. */
 export function deviceMayActUntil(state: ClusterState, node: string): number {
   const order = state.durable.nodes[node]?.power?.order;
   return order?.phase === 'withdrawn' || order?.phase === 'failed' ? order.since + DEVICE_LAG_MS : 0;
