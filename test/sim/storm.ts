@@ -19,6 +19,7 @@ import { MASS_LOSS_MS } from './power/liveness.ts';
 import { verifyDevices } from './power/scenarios.ts';
 import { Random } from './random.ts';
 import { Violation } from './referee.ts';
+import { releasingSignals } from './signals.ts';
 import { workloadProblem } from './workloads/checks.ts';
 
 /** The length of the quiet period, plus `QUIET_LEASES`: time for leases, quarantines and back-offs to expire. */
@@ -276,7 +277,7 @@ export class Storm {
 }
 
 export function storm(options: StormOptions): Promise<StormResult> {
-  return outsideOfMicrotasks(() => new Storm(options).run());
+  return outsideOfMicrotasks(() => releasingSignals(() => new Storm(options).run()));
 }
 
 /** Runs a storm, and calls `inspect` periodically with the coordinator's state. */
