@@ -47,6 +47,14 @@ export const SLOT: readonly Mutant[] = [
     check: [PHASES, 'the drain is undone if a group does not start elsewhere'],
   },
   {
+    name: 'slot/reported',
+    rule: 'slot',
+    guard: 'the work begins only after a report from every node',
+    edit: force(false),
+    why: 'a node is rebooted although the owner of its groups has died',
+    check: [PHASES, 'the work does not begin if an owner has died unnoticed'],
+  },
+  {
     name: 'slot/replica',
     rule: 'slot',
     guard: 'the remaining replicas must be able to take writes',

@@ -318,4 +318,5 @@ export const FAILED: readonly FailedSeed[] = [
     database: true,
     power: true,
   },
+  { bug: 'with a long lease, maintenance began although an owner had died before the request', seed: 50_001_669 },
 ];

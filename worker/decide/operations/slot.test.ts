@@ -1,13 +1,14 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import { REBOOT_TASK, type ReleaseSlot } from '../../../schemas/api/slot.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { SLOT_STEADY_MS } from '../../../schemas/limits.ts';
 import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
 import { slotBlockers } from '../forecast/slot.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
-import { type ClusterWithAgents, SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
+import { ClusterWithAgents, ruled, SOON_MS, settledEverywhere, TAKEOVERS_MS } from '../testing/cluster-with-agents.ts';
 import { ClusterWithDatabase } from '../testing/database.ts';
 import { restoredFrom } from './backup.ts';
 
@@ -146,6 +147,19 @@ test('the drain is undone if the successor has died unnoticed', () => {
   deepEqual(acquire(cluster, 'alice'), []);
   cluster.runFor(TAKEOVERS_MS);
   equal(cluster.place('web'), 'alice');
+});
+
+test('the work does not begin if an owner has died unnoticed, although its lease outlasts the steady time', () => {
+  const timing = LEASE_PROFILES.wan;
+  const cluster = new ClusterWithAgents({ ...ruled({ web: {} }), timing });
+  cluster.runFor(timing.takeoverMs + SOON_MS);
+  equal(cluster.place('web'), 'alice');
+  cluster.kill('alice');
+  deepEqual(acquire(cluster, 'carol', { reboot: false }), []);
+  cluster.runFor(SLOT_STEADY_MS + 1_000);
+  equal(slotOf(cluster)?.phase, 'draining');
+  cluster.runFor(timing.leaseMs);
+  equal(modeOf(cluster, 'carol'), 'ready');
 });
 
 test('a node that returns unhealthy stays drained and keeps the slot, unless it was as unhealthy before', () => {

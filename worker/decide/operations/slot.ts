@@ -17,7 +17,7 @@ import { SLOT_DEFAULT_MS, SLOT_PROBE_MS, SLOT_STEADY_MS, SLOT_UNSERVED_MS } from
 import { lacksStandbys } from '../instances/redundancy.ts';
 import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { lostSince, nodeTimeoutMs } from '../leases/liveness.ts';
+import { isGone, liveNode, lostSince, nodeTimeoutMs } from '../leases/liveness.ts';
 import type { EventOf, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { iso, membersOf, withNode } from '../model/records.ts';
@@ -162,10 +162,15 @@ function advance(state: ClusterState, holder: Holder, now: number): Outcome | un
   if (since === undefined || now - since < SLOT_STEADY_MS)
     return since === steadySince ? undefined : update(state, holder, { steadySince: since });
   if (phase === 'recovering') return freeSlot(state, name, now);
+  if (!haveAllReported(state, since, now)) return undefined; // mutant: slot/reported
   // a reboot during the drain is not the one that follows the work
   const boot = slot.boot && (state.volatile.nodes[name]?.machine ?? slot.boot);
   return update(state, holder, { phase: 'held', boot, steadySince: undefined });
 }
+
+/** With a long lease, a node that died before the groups were steady is not yet silent when the work would begin. */
+const haveAllReported = (state: ClusterState, since: number, now: number) =>
+  membersOf(state).every((node) => isGone(state, node, now) || (liveNode(state, node)?.lastSeenAt ?? 0) > since);
 
 const isDown = ({ shown }: GroupRecord) => shown === 'failed' || shown === 'waiting';
 
