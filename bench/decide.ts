@@ -112,6 +112,7 @@ function stateOf(size: Size, situation: Situation): ClusterState {
   const live = (node: string): NodeLive => ({
     incarnation: `i-${node}`,
     lastSeenAt: now - silentMs(node),
+    reportedAt: now - silentMs(node),
     leaseMs: LEASE_PROFILES.default.leaseMs,
     readyAt: 0,
     leaving: false,

@@ -7,7 +7,10 @@ import { reasonText } from './reasons.ts';
 export type SlotBlocker =
   | { readonly code: 'coordinator-unsure' }
   | { readonly code: 'taken'; readonly node: string; readonly phase: SlotPhase }
-  | { readonly code: 'not-reporting' | 'in-maintenance' | 'no-boot-id' | 'not-rebooted'; readonly node: string }
+  | {
+      readonly code: 'not-reporting' | 'report-pending' | 'in-maintenance' | 'no-boot-id' | 'not-rebooted';
+      readonly node: string;
+    }
   | {
       readonly code: 'unserved' | 'would-be-unserved' | 'unmanaged';
       readonly group: string;
@@ -43,6 +46,8 @@ export function blockerText(blocker: SlotBlocker): string {
       return `${blocker.node} has the maintenance slot (${PHASE_TEXTS[blocker.phase]})`;
     case 'not-reporting':
       return `${blocker.node} does not report, or is shutting down`;
+    case 'report-pending':
+      return `waiting for the next report of ${blocker.node}`;
     case 'in-maintenance':
       return `${blocker.node} is in maintenance`;
     case 'no-boot-id':

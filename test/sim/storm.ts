@@ -296,6 +296,6 @@ export function watchStorm(
         next();
       });
     next();
-    running.run();
+    releasingSignals(() => running.run());
   });
 }

@@ -318,7 +318,10 @@ export type InstanceReport = Omit<GroupReport, 'group' | 'epoch' | 'forMs'> & { 
 /** A node's state as reported to this coordinator instance. */
 export interface NodeLive extends Facts<'memory'> {
   readonly incarnation: string;
+  /** The start of the node timeout: the last report, or the end of a later coordinator stall. */
   readonly lastSeenAt: number;
+  /** When the newest report arrived. Neither an overtaken report nor a coordinator stall changes it. */
+  readonly reportedAt: number;
   /** When it reported again after it was lost. Absent: it was not. */
   readonly backAt?: number | undefined;
   /** L, by which it counts its leases. */

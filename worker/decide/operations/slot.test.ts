@@ -149,17 +149,22 @@ test('the drain is undone if the successor has died unnoticed', () => {
   equal(cluster.place('web'), 'alice');
 });
 
-test('the work does not begin if an owner has died unnoticed, although its lease outlasts the steady time', () => {
+test('the work does not begin if an owner has died unnoticed, even with a long lease or after a stall', () => {
   const timing = LEASE_PROFILES.wan;
-  const cluster = new ClusterWithAgents({ ...ruled({ web: {} }), timing });
-  cluster.runFor(timing.takeoverMs + SOON_MS);
-  equal(cluster.place('web'), 'alice');
-  cluster.kill('alice');
-  deepEqual(acquire(cluster, 'carol', { reboot: false }), []);
-  cluster.runFor(SLOT_STEADY_MS + 1_000);
-  equal(slotOf(cluster)?.phase, 'draining');
-  cluster.runFor(timing.leaseMs);
-  equal(modeOf(cluster, 'carol'), 'ready');
+  for (const stallMs of [0, 1_500]) {
+    const cluster = new ClusterWithAgents({ ...ruled({ web: {} }), timing });
+    for (const { reportFields } of cluster.agents.values()) reportFields.leaseMs = timing.leaseMs;
+    cluster.runFor(timing.takeoverMs + SOON_MS);
+    equal(cluster.place('web'), 'alice');
+    cluster.kill('alice');
+    deepEqual(acquire(cluster, 'carol', { reboot: false }), []);
+    cluster.runFor(1_000);
+    if (stallMs > 0) cluster.handle({ type: 'late', byMs: stallMs });
+    cluster.runFor(SLOT_STEADY_MS);
+    deepEqual(slotOf(cluster)?.waitsFor, [{ code: 'report-pending', detail: 'waiting for the next report of alice' }]);
+    cluster.runFor(timing.takeoverMs);
+    equal(modeOf(cluster, 'carol'), 'ready');
+  }
 });
 
 test('a node that returns unhealthy stays drained and keeps the slot, unless it was as unhealthy before', () => {

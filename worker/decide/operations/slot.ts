@@ -17,7 +17,7 @@ import { SLOT_DEFAULT_MS, SLOT_PROBE_MS, SLOT_STEADY_MS, SLOT_UNSERVED_MS } from
 import { lacksStandbys } from '../instances/redundancy.ts';
 import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { isGone, liveNode, lostSince, nodeTimeoutMs } from '../leases/liveness.ts';
+import { lostSince, nodeTimeoutMs } from '../leases/liveness.ts';
 import type { EventOf, Outcome } from '../model/events.ts';
 import { event, refuse } from '../model/outcome.ts';
 import { iso, membersOf, withNode } from '../model/records.ts';
@@ -31,8 +31,10 @@ import {
   type Holder,
   phaseBlockers,
   refusedGroups,
+  reportBlockers,
   returnBlockers,
   slotHolder,
+  slotWaits,
 } from '../status/slot.ts';
 import { onMove } from './move.ts';
 
@@ -162,15 +164,11 @@ function advance(state: ClusterState, holder: Holder, now: number): Outcome | un
   if (since === undefined || now - since < SLOT_STEADY_MS)
     return since === steadySince ? undefined : update(state, holder, { steadySince: since });
   if (phase === 'recovering') return freeSlot(state, name, now);
-  if (!haveAllReported(state, since, now)) return undefined; // mutant: slot/reported
+  if (reportBlockers(state, holder, now).length > 0) return undefined; // mutant: slot/reported
   // a reboot during the drain is not the one that follows the work
   const boot = slot.boot && (state.volatile.nodes[name]?.machine ?? slot.boot);
   return update(state, holder, { phase: 'held', boot, steadySince: undefined });
 }
-
-/** With a long lease, a node that died before the groups were steady is not yet silent when the work would begin. */
-const haveAllReported = (state: ClusterState, since: number, now: number) =>
-  membersOf(state).every((node) => isGone(state, node, now) || (liveNode(state, node)?.lastSeenAt ?? 0) > since);
 
 const isDown = ({ shown }: GroupRecord) => shown === 'failed' || shown === 'waiting';
 
@@ -217,7 +215,7 @@ function moveBack(state: ClusterState, { name: to, slot }: Holder, now: number):
 function raiseOverdue(state: ClusterState, holder: Holder, now: number): Outcome | undefined {
   const { phase, dueAt, isOverdue } = holder.slot;
   if (isOverdue || (now < dueAt && phase !== 'failed')) return undefined;
-  const progress = slotProgressText({ phase, waitsFor: shownBlockers(phaseBlockers(state, holder, now)) });
+  const progress = slotProgressText({ phase, waitsFor: slotWaits(state, holder, now) });
   return {
     ...update(state, holder, { isOverdue: true }),
     effects: [event(now, 'slot.overdue', { node: holder.name, progress })],

@@ -147,6 +147,20 @@ describe('a device', () => {
     assert.equal(verification(c), 'identity');
   });
 
+  it('is not refuted by an old probe while only overtaken reports of its executor arrive', () => {
+    const c = withDevice({});
+    c.lose('alice');
+    const sentMs = uptime(c, 'bob');
+    c.set('bob', only({ state: 'off', probedMs: sentMs }));
+    c.answer('already-off');
+    c.set('bob', { sentMs: sentMs - 1 });
+    c.boot('alice');
+    c.run(40);
+    c.handle({ type: 'tick' });
+    c.run(60);
+    assert.equal(verification(c), 'identity');
+  });
+
   it('has one event when it fails, and one when it recovers', () => {
     const c = withDevice({ state: 'failed', detail: 'wrong password' });
     c.cluster.restart();

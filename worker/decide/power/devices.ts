@@ -159,7 +159,7 @@ function beganAfterBoot(state: ClusterState, node: string, via: string, probedMs
   const [target, executor] = [liveNode(state, node), liveNode(state, via)];
   if (target?.firstSeenAt === undefined || executor?.firstSeenAt === undefined) return false;
   // a sudden delay of more than L makes the executor lost, which resets `firstSeenAt`
-  const earliest = executor.lastSeenAt - (executor.sentMs - probedMs) - timingOf(state).leaseMs;
+  const earliest = executor.reportedAt - (executor.sentMs - probedMs) - timingOf(state).leaseMs;
   return earliest > Math.max(target.firstSeenAt, executor.firstSeenAt);
 }
 

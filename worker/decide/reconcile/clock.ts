@@ -55,9 +55,7 @@ function shiftProbes(live: NodeLive, byMs: number, now: number): NodeLive {
   const standings = live.standings && mapValues(live.standings, shift);
   const replication = live.replication && mapValues(live.replication, (probed) => probed && shift(probed));
   const firstSeenAt = Math.min(now, (live.firstSeenAt ?? now) + byMs);
-  // F4 dates a device's probe by `lastSeenAt`, which the step resets
-  const devices = live.devices?.map(({ probedMs: _probedMs, ...device }) => device);
-  return { ...live, standings, replication, firstSeenAt, ...(devices && { devices }) };
+  return { ...live, standings, replication, firstSeenAt };
 }
 
 /** Called before every event. After a step back the age of a renewal is unknown, so every wait restarts. */
@@ -72,6 +70,7 @@ export function onClock(before: ClusterState, now: number): Outcome {
   const nodes = mapValues(suspected.volatile.nodes, (live) => ({
     ...shiftProbes(live, -backMs, now),
     lastSeenAt: Math.min(live.lastSeenAt, now),
+    reportedAt: live.reportedAt - backMs,
     readyAt: Math.max(now, live.readyAt - backMs),
   }));
   return {

@@ -151,6 +151,7 @@ export function identify(before: ClusterState, report: Report, now: number): Ide
     ...changedFacts('memory', own ?? {}, current),
     incarnation: report.incarnation,
     lastSeenAt: now,
+    reportedAt: newest?.reportedAt ?? now,
     firstSeenAt: record.lost || isAwaitingNodes(before) ? now : Math.min(own?.firstSeenAt ?? now, now),
     backAt: record.lost ? now : own?.backAt,
     leaseMs: newest?.leaseMs ?? report.leaseMs,

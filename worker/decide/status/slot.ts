@@ -6,6 +6,7 @@ import { type SlotBlocker, shownBlockers } from '../../../messages/slot.ts';
 import { serviceOf } from '../../../messages/takeover.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import { REBOOT_TASK, type ShownSlot, type Slot, type SlotView } from '../../../schemas/api/slot.ts';
+import { SLOT_STEADY_MS } from '../../../schemas/limits.ts';
 import { isCurrent } from '../../../schemas/wire/replicas.ts';
 import { instancesOn, isHealthyOn, runsEverywhere, servingNodes } from '../instances/instances.ts';
 import { isInSync, isOnlySynchronousStandby, lacksStandbys } from '../instances/redundancy.ts';
@@ -206,6 +207,21 @@ export function phaseBlockers(state: ClusterState, holder: Holder, now: number):
   }
 }
 
+/**
+ * The nodes that have not reported since the drain became steady. After a coordinator stall, or with a long lease, a
+ * node that died before then is not yet silent when the work would begin.
+ */
+export function reportBlockers(state: ClusterState, { slot }: Holder, now: number): SlotBlocker[] {
+  const { phase, steadySince = now } = slot;
+  if (phase !== 'draining' || now - steadySince < SLOT_STEADY_MS) return [];
+  return membersOf(state)
+    .filter((node) => !isGone(state, node, now) && (liveNode(state, node)?.reportedAt ?? 0) <= steadySince)
+    .map((node) => ({ code: 'report-pending', node }));
+}
+
+export const slotWaits = (state: ClusterState, holder: Holder, now: number): ShownSlot['waitsFor'] =>
+  shownBlockers([...phaseBlockers(state, holder, now), ...reportBlockers(state, holder, now)]);
+
 export function shownSlot(state: ClusterState, now: number): ShownSlot | undefined {
   const holder = slotHolder(state);
   if (holder === undefined) return undefined;
@@ -220,7 +236,7 @@ export function shownSlot(state: ClusterState, now: number): ShownSlot | undefin
     overdue: isOverdue,
     reboot: rebootOf(state, holder, now),
     cancelled,
-    waitsFor: shownBlockers(phaseBlockers(state, holder, now)),
+    waitsFor: slotWaits(state, holder, now),
   };
 }
 
