@@ -33,8 +33,8 @@ import {
   refusedGroups,
   reportBlockers,
   returnBlockers,
+  shownSlotBlockers,
   slotHolder,
-  slotWaits,
 } from '../status/slot.ts';
 import { onMove } from './move.ts';
 
@@ -215,7 +215,7 @@ function moveBack(state: ClusterState, { name: to, slot }: Holder, now: number):
 function raiseOverdue(state: ClusterState, holder: Holder, now: number): Outcome | undefined {
   const { phase, dueAt, isOverdue } = holder.slot;
   if (isOverdue || (now < dueAt && phase !== 'failed')) return undefined;
-  const progress = slotProgressText({ phase, waitsFor: slotWaits(state, holder, now) });
+  const progress = slotProgressText({ phase, waitsFor: shownSlotBlockers(state, holder, now) });
   return {
     ...update(state, holder, { isOverdue: true }),
     effects: [event(now, 'slot.overdue', { node: holder.name, progress })],

@@ -55,7 +55,9 @@ function shiftProbes(live: NodeLive, byMs: number, now: number): NodeLive {
   const standings = live.standings && mapValues(live.standings, shift);
   const replication = live.replication && mapValues(live.replication, (probed) => probed && shift(probed));
   const firstSeenAt = Math.min(now, (live.firstSeenAt ?? now) + byMs);
-  return { ...live, standings, replication, firstSeenAt };
+  // F4: `byMs` may be less than the step, so a device's probe can no longer be dated against `firstSeenAt`
+  const devices = live.devices?.map(({ probedMs: _probedMs, ...device }) => device);
+  return { ...live, standings, replication, firstSeenAt, ...(devices && { devices }) };
 }
 
 /** Called before every event. After a step back the age of a renewal is unknown, so every wait restarts. */

@@ -208,8 +208,8 @@ export function phaseBlockers(state: ClusterState, holder: Holder, now: number):
 }
 
 /**
- * The nodes that have not reported since the drain became steady. After a coordinator stall, or with a long lease, a
- * node that died before then is not yet silent when the work would begin.
+ * The nodes that are not lost, but have not reported since the drain became steady. After a coordinator stall, or with
+ * a long lease, a node that died before then is not yet silent when the work would begin.
  */
 export function reportBlockers(state: ClusterState, { slot }: Holder, now: number): SlotBlocker[] {
   const { phase, steadySince = now } = slot;
@@ -219,7 +219,7 @@ export function reportBlockers(state: ClusterState, { slot }: Holder, now: numbe
     .map((node) => ({ code: 'report-pending', node }));
 }
 
-export const slotWaits = (state: ClusterState, holder: Holder, now: number): ShownSlot['waitsFor'] =>
+export const shownSlotBlockers = (state: ClusterState, holder: Holder, now: number): ShownSlot['waitsFor'] =>
   shownBlockers([...phaseBlockers(state, holder, now), ...reportBlockers(state, holder, now)]);
 
 export function shownSlot(state: ClusterState, now: number): ShownSlot | undefined {
@@ -236,7 +236,7 @@ export function shownSlot(state: ClusterState, now: number): ShownSlot | undefin
     overdue: isOverdue,
     reboot: rebootOf(state, holder, now),
     cancelled,
-    waitsFor: slotWaits(state, holder, now),
+    waitsFor: shownSlotBlockers(state, holder, now),
   };
 }
 
