@@ -321,4 +321,5 @@ export const FAILED: readonly FailedSeed[] = [
   { bug: 'with a long lease, maintenance began although an owner had died before the request', seed: 50_001_669 },
   { bug: 'overtaken reports of an executor got a correct power device refuted', seed: 51_001_651, database: true },
   { bug: 'repeated clock steps got a correct power device refuted', seed: 54_000_042, power: true },
+  { bug: 'the simulator expected a full hold after an order despite an undetected clock step', seed: 53_000_236 },
 ];

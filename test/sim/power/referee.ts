@@ -71,6 +71,8 @@ export class PowerReferee {
   readonly #fellSilent = new Set<string>();
   /** The policy entries for which a report that read off was delayed by L. */
   readonly #lateReadings = new Set<string>();
+  /** When the coordinator last detected a stall or a forward step of its clock. */
+  #lateAt = Number.NEGATIVE_INFINITY;
   /** Counts the automatic orders. */
   orders = 0;
   /** Called when an agent sends a report. */
@@ -176,6 +178,7 @@ export class PowerReferee {
 
   decided(before: ClusterState, event: CoordinatorEvent, outcome: Outcome, now: number): void {
     const { state, effects, verdicts } = outcome;
+    if (event.type === 'late') this.#lateAt = this.#world.now;
     if (event.type === 'node-fence') this.#operatorOrders.add(event.operation);
     if (event.type === 'report') this.#arrived(before, event.report, verdicts?.problem === undefined, now);
     for (const effect of effects) {
@@ -205,10 +208,12 @@ export class PowerReferee {
       this.#world.violated(`the device of ${via} for ${node} is refuted, but never read off while that node had power`);
   }
 
-  /** F1. */
+  /** F1. An undetected forward step of the coordinator's clock shortens the hold after an order. */
   #checkGrant(node: string, grants: readonly { readonly group: string }[]): void {
     const executor = this.#rack.cluster.hosts.find(({ agent }) => agent && this.#validOrder(agent)?.node === node);
-    if (executor !== undefined && grants.length > 0)
+    if (executor?.agent === undefined || grants.length === 0) return;
+    const { sentAt = 0 } = this.#held.get(executor.agent) ?? {};
+    if (this.#rack.cluster.coordinator.steppedForwardAt <= Math.max(sentAt, this.#lateAt))
       this.#world.violated(
         `${node} is granted ${grants.map(({ group }) => group)} while ${executor.name} has a valid order to switch it off`,
       );
