@@ -78,7 +78,7 @@ export class Coordinator {
   /** The events that wait for the end of a stall. */
   #stalled: { readonly source: Source; readonly act: () => void }[] | undefined;
   timersLateMs = 0;
-  steppedForwardAt = Number.NEGATIVE_INFINITY;
+  readonly forwardSteps: { readonly at: number; readonly ms: number }[] = [];
   /** The node's machine on which new instances run, if any. Its faults do not reach them. */
   host: Host | undefined;
 
@@ -121,7 +121,7 @@ export class Coordinator {
 
   stepClock(ms: number): void {
     this.#offset += ms;
-    if (ms > 0) this.steppedForwardAt = this.#world.now;
+    if (ms > 0) this.forwardSteps.push({ at: this.#world.now, ms });
     this.#world.note('coordinator', () => `its clock steps by ${Math.round(ms)} ms`);
   }
 

@@ -212,8 +212,13 @@ export class PowerReferee {
   #checkGrant(node: string, grants: readonly { readonly group: string }[]): void {
     const executor = this.#rack.cluster.hosts.find(({ agent }) => agent && this.#validOrder(agent)?.node === node);
     if (executor?.agent === undefined || grants.length === 0) return;
-    const { sentAt = 0 } = this.#held.get(executor.agent) ?? {};
-    if (this.#rack.cluster.coordinator.steppedForwardAt <= Math.max(sentAt, this.#lateAt))
+    const { order, sentAt = 0 } = this.#held.get(executor.agent) ?? {};
+    const undetectedMs = this.#rack.cluster.coordinator.forwardSteps
+      .filter(({ at }) => at > Math.max(sentAt, this.#lateAt))
+      .reduce((sum, { ms }) => sum + ms, 0);
+    if (this.#world.now + undetectedMs - sentAt > atMost(order?.validMs ?? 0))
+      this.#world.count('power: hold shortened by a clock step');
+    else
       this.#world.violated(
         `${node} is granted ${grants.map(({ group }) => group)} while ${executor.name} has a valid order to switch it off`,
       );

@@ -86,7 +86,7 @@ export function executorsOf(state: ClusterState, node: string, now: number): str
     .toSorted((a, b) => rank(a) - rank(b));
 }
 
-/** The node's own clock at `now`. From `reportedAt`, a forward clock step would postpone a refutation by its length. */
+/** The node's own clock at `now`. It uses `lastSeenAt`, so that a forward clock step does not postpone a refutation. */
 export function nodeClock(state: ClusterState, node: string, now: number): DeviceRecord['offAt'] {
   const live = state.volatile.nodes[node];
   return live && { incarnation: live.incarnation, machine: live.machine, sentMs: live.sentMs + now - live.lastSeenAt };
