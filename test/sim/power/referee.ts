@@ -7,7 +7,7 @@ import type { FenceOrder } from '../../../schemas/wire/power.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import type { ClusterState, CoordinatorEvent, Outcome, Pause } from '../../../worker/decide/index.ts';
-import { reconnectMs } from '../../../worker/decide/leases/power-off.ts';
+import { isOpen, reconnectMs } from '../../../worker/decide/leases/power-off.ts';
 import { deadIncarnations } from '../../../worker/decide/model/records.ts';
 import type { Agent } from '../agent.ts';
 import type { Host } from '../host.ts';
@@ -73,6 +73,8 @@ export class PowerReferee {
   readonly #lateReadings = new Set<string>();
   /** When the coordinator last detected a stall or a forward step of its clock. */
   #lateAt = Number.NEGATIVE_INFINITY;
+  /** By node: when the coordinator last had an open order against it. */
+  readonly #openAt = new Map<string, number>();
   /** Counts the automatic orders. */
   orders = 0;
   /** Called when an agent sends a report. */
@@ -179,6 +181,8 @@ export class PowerReferee {
   decided(before: ClusterState, event: CoordinatorEvent, outcome: Outcome, now: number): void {
     const { state, effects, verdicts } = outcome;
     if (event.type === 'late') this.#lateAt = this.#world.now;
+    for (const { name, power } of Object.values(before.durable.nodes))
+      if (isOpen(power?.order)) this.#openAt.set(name, this.#world.now);
     if (event.type === 'node-fence') this.#operatorOrders.add(event.operation);
     if (event.type === 'report') this.#arrived(before, event.report, verdicts?.problem === undefined, now);
     for (const effect of effects) {
@@ -210,18 +214,21 @@ export class PowerReferee {
 
   /** F1. An undetected forward step of the coordinator's clock shortens the hold after an order. */
   #checkGrant(node: string, grants: readonly { readonly group: string }[]): void {
-    const executor = this.#rack.cluster.hosts.find(({ agent }) => agent && this.#validOrder(agent)?.node === node);
-    if (executor?.agent === undefined || grants.length === 0) return;
-    const { order, sentAt = 0 } = this.#held.get(executor.agent) ?? {};
-    const undetectedMs = this.#rack.cluster.coordinator.forwardSteps
-      .filter(({ at }) => at > Math.max(sentAt, this.#lateAt))
-      .reduce((sum, { ms }) => sum + ms, 0);
-    if (this.#world.now + undetectedMs - sentAt > atMost(order?.validMs ?? 0))
-      this.#world.count('power: hold shortened by a clock step');
-    else
-      this.#world.violated(
-        `${node} is granted ${grants.map(({ group }) => group)} while ${executor.name} has a valid order to switch it off`,
-      );
+    if (grants.length === 0) return;
+    const { hosts, coordinator } = this.#rack.cluster;
+    for (const { name, agent } of hosts) {
+      const held = agent && this.#validOrder(agent)?.node === node ? this.#held.get(agent) : undefined;
+      if (held === undefined) continue;
+      const undetectedMs = coordinator.forwardSteps
+        .filter(({ at }) => at > Math.max(held.sentAt, this.#openAt.get(node) ?? 0, this.#lateAt))
+        .reduce((sum, { ms }) => sum + ms, 0);
+      if (this.#world.now + undetectedMs - held.sentAt > atMost(held.order.validMs))
+        this.#world.count('power: hold shortened by a clock step');
+      else
+        this.#world.violated(
+          `${node} is granted ${grants.map(({ group }) => group)} while ${name} has a valid order to switch it off`,
+        );
+    }
   }
 
   /** F5: when most nodes were lost or have booted, all get time to return. */
