@@ -4,8 +4,7 @@
  */
 
 type ReadText =
-  | { readonly ok: true; readonly text: string }
-  | { readonly ok: false; readonly line: number; readonly detail: string };
+  { readonly ok: true; readonly text: string } | { readonly ok: false; readonly line: number; readonly detail: string };
 
 const STRICTLY = { fatal: true, ignoreBOM: false };
 

@@ -1,5 +1,5 @@
 /** Builds dist/holdfast: Node as a single executable application, with a loader injected and the bundles appended. */
-import { appendFile, mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type BuildOptions, build as bundle, type Plugin } from 'esbuild';
 import { archiveOf } from './packaging/archive.ts';
@@ -21,7 +21,7 @@ const OPTIONS = {
   metafile: true,
   bundle: true,
   platform: 'node',
-  target: 'node24',
+  target: 'node26',
   format: 'cjs',
   // names are kept for stack traces
   minifySyntax: true,
@@ -111,15 +111,14 @@ export async function buildExecutable(dist: string, path: string, target: Platfo
   // A cache is reproducible with a fixed seed and without a garbage collection. Neither flag affects its validity.
   const flags = [...config.execArgv, '--random-seed=1', '--min-semi-space-size=128', '--max-semi-space-size=128'];
   await Promise.all(cached.map((name) => output(node, [...flags, join(root, CODE_CACHE), name], { cwd: working })));
-  // the paths are relative because the executable keeps them
-  const own = { ...config, main: LOADER, output: 'holdfast.blob' };
-  await writeFile(join(working, 'sea-config.json'), JSON.stringify(own));
-  await output(node, ['--experimental-sea-config', 'sea-config.json'], { cwd: working });
   const unfinished = `${path}.new`;
-  await copyStripped(target === undefined ? node : await pinnedProgram(target, 'node'), unfinished, target);
-  const fuse = ['--sentinel-fuse', 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2'];
-  const inject = join(root, 'node_modules/postject/dist/cli.js');
-  await output(node, [inject, unfinished, 'NODE_SEA_BLOB', join(working, 'holdfast.blob'), ...fuse]);
+  const executable = `${path}.node`;
+  await copyStripped(target === undefined ? node : await pinnedProgram(target, 'node'), executable, target);
+  // `main` is relative because the executable keeps its path
+  const own = { ...config, main: LOADER, executable, output: unfinished };
+  await writeFile(join(working, 'sea-config.json'), JSON.stringify(own));
+  await output(node, ['--build-sea', 'sea-config.json'], { cwd: working });
+  await rm(executable);
   const files = new Map<string, Buffer>();
   for (const file of [...NAMES.map(sourceFile), ...cached.map(cacheFile)])
     files.set(file, await readFile(join(working, file)));

@@ -165,7 +165,10 @@ describe('the packages', {
     const field = (deb: string, name: string) => outputOf('dpkg-deb', '-f', deb, name).trim();
     equal(field(node, 'Version'), version);
     equal(field(node, 'Architecture'), architecture);
-    match(field(node, 'Depends'), /^libc6 \(>= 2\.\d+\), libgcc-s1, libstdc\+\+6 \(>= [\d.]+\), iproute2, systemd$/);
+    match(
+      field(node, 'Depends'),
+      /^libatomic1, libc6 \(>= 2\.\d+\), libgcc-s1, libstdc\+\+6 \(>= [\d.]+\), iproute2, systemd$/,
+    );
     match(
       field(coordinator, 'Depends'),
       new RegExp(`^libc6 .*, holdfast \\(= ${version.replaceAll('.', '\\.')}\\), ca-certificates, `),

@@ -109,7 +109,7 @@ export class SlotClient {
     const limitMs = this.#waitMs;
     const { now, note, interrupted: signal } = this.#io;
     const began = now();
-    for (let shown = ''; ; ) {
+    for (let shown = ''; ;) {
       if (signal.aborted) throw this.#error(EXIT.refused, 'interrupted');
       const progress = await probe().catch(transientText);
       if (progress === true) return;

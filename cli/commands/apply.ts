@@ -184,7 +184,7 @@ async function awaitGroups(
     if (!reported.has(line)) io.note(line);
     reported.add(line);
   };
-  for (let healthyPolls = 0; ; ) {
+  for (let healthyPolls = 0; ;) {
     const { value: status } = await client.call('getStatus');
     // after the rollback of `--confirm`, the groups of the old document are served
     if (status.revision > result.newRevision)

@@ -5,15 +5,7 @@ import { commandPath, flagOf, lineage } from './line.ts';
 
 /** Names that the coordinator knows, and saved contexts. */
 export type NameKind =
-  | 'groups'
-  | 'nodes'
-  | 'operations'
-  | 'clusters'
-  | 'contexts'
-  | 'webhooks'
-  | 'incidents'
-  | 'tokens'
-  | 'revisions';
+  'groups' | 'nodes' | 'operations' | 'clusters' | 'contexts' | 'webhooks' | 'incidents' | 'tokens' | 'revisions';
 
 export interface Suggestion {
   readonly value: string;

@@ -21,8 +21,7 @@ export function unitsArePackaged(stateDir: string): boolean {
 }
 
 export type UnitStart =
-  | { readonly outcome: 'started' | 'starts-at-boot' }
-  | { readonly outcome: 'failed'; readonly why: string };
+  { readonly outcome: 'started' | 'starts-at-boot' } | { readonly outcome: 'failed'; readonly why: string };
 
 /** Enables a unit, and starts it if systemd runs. */
 export async function startUnit(unit = AGENT_UNIT): Promise<UnitStart> {

@@ -287,7 +287,7 @@ test('killed at any moment, it has stored everything that it acknowledged', asyn
   const serve = await startWhenFree('killed');
   const origin = await serve.ready();
   const known = new Set<string>();
-  for (let after = 0; ; ) {
+  for (let after = 0; ;) {
     const page = await ask(origin, 'killed', 'GET', `/v1/clusters/kept/events?after=${after}&limit=50`);
     const { events, next } = (await page.json()) as { events: { kind: string; node?: string }[]; next: number };
     if (events.length === 0) break;

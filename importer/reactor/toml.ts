@@ -69,7 +69,7 @@ function endOf(text: string, start: number): number {
 }
 
 function* tokensOf({ name: file, text }: Source): Generator<Word> {
-  for (let index = 0, line = 1, count = 0; index < text.length; ) {
+  for (let index = 0, line = 1, count = 0; index < text.length;) {
     const char = text.charAt(index);
     if (char === '#') index = text.includes('\n', index) ? text.indexOf('\n', index) : text.length;
     else if (char <= ' ') {

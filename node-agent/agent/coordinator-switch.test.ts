@@ -54,7 +54,7 @@ function node(change: Partial<Moves> = {}) {
     lines,
     /** @param answered whether the coordinator replies meanwhile. */
     async passes(ms: number, answered: boolean) {
-      for (const untilMs = nowMs + ms; nowMs < untilMs; ) {
+      for (const untilMs = nowMs + ms; nowMs < untilMs;) {
         nowMs += 2_000;
         if (answered) keep.lastAnswerMs = nowMs;
         next();

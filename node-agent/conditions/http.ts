@@ -179,7 +179,7 @@ function blankLineIn(received: Buffer): { readonly end: number; readonly next: n
 /** Decodes as much of a chunked body as has arrived. */
 function unchunked(body: Buffer): { readonly isWhole: boolean; readonly content: Buffer } {
   const parts: Buffer[] = [];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const lineEnd = body.indexOf('\r\n', at);
     const size =
       lineEnd === -1 ? Number.NaN : Number.parseInt(body.toString('latin1', at, Math.min(lineEnd, at + 16)), 16);

@@ -13,8 +13,7 @@ export type PowerAction = 'status' | 'off' | 'on';
 
 /** The power state that an action has read or set. `wasAlready`: `off` found it off. `detail` contains no secret. */
 export type PowerResult =
-  | { readonly state: 'on' | 'off'; readonly wasAlready?: true }
-  | { readonly state: 'failed'; readonly detail: string };
+  { readonly state: 'on' | 'off'; readonly wasAlready?: true } | { readonly state: 'failed'; readonly detail: string };
 
 export interface PowerMachine {
   /** Delivers the entries in force, first when they are read and then on each change. @returns a function that stops. */

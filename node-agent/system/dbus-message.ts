@@ -291,7 +291,7 @@ export function decodeMessage(data: Buffer): { readonly message: DbusMessage; re
 function decodeBody(bytes: Buffer, signature: string, little: boolean): readonly DbusValue[] {
   const reader = new Reader(bytes, little);
   const values: DbusValue[] = [];
-  for (let index = 0; index < signature.length; ) {
+  for (let index = 0; index < signature.length;) {
     const [value, next] = reader.value(signature, index);
     values.push(value);
     index = next;

@@ -1,10 +1,11 @@
+/** Every time-out of a resource operation relies on these properties of `AbortSignal.any`, which some releases of Node lack. */
 import { equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { until } from './testing/system.ts';
-import { anySignal, systemClock } from './timers.ts';
+import { systemClock } from './timers.ts';
 
 setFlagsFromString('--expose-gc');
 const gc = runInNewContext('gc');
@@ -18,7 +19,7 @@ async function collectGarbage() {
 test('a combined signal keeps the abort of a source that nothing else refers to', async () => {
   const abortedOnce = () => {
     const source = new AbortController();
-    const combined = anySignal([anySignal([source.signal]), new AbortController().signal]);
+    const combined = AbortSignal.any([AbortSignal.any([source.signal]), new AbortController().signal]);
     source.abort('called off');
     return combined;
   };
@@ -28,7 +29,7 @@ test('a combined signal keeps the abort of a source that nothing else refers to'
 });
 
 test('a combined signal keeps a time-out that expired while it had no listener', async () => {
-  const combined = anySignal([new AbortController().signal, systemClock.limit(1)]);
+  const combined = AbortSignal.any([new AbortController().signal, systemClock.limit(1)]);
   const later = systemClock.limit(2);
   await until('a later time-out has expired', () => later.aborted);
   await collectGarbage();
@@ -37,8 +38,8 @@ test('a combined signal keeps a time-out that expired while it had no listener',
 
 test('a combined signal that was the source of another is collected', async () => {
   const nested = () => {
-    const inner = anySignal([new AbortController().signal, systemClock.limit(1)]);
-    anySignal([inner, new AbortController().signal]);
+    const inner = AbortSignal.any([new AbortController().signal, systemClock.limit(1)]);
+    AbortSignal.any([inner, new AbortController().signal]);
     return new WeakRef(inner);
   };
   const inner = nested();

@@ -10,20 +10,6 @@ export function aborted(signal: AbortSignal): Promise<undefined> {
   });
 }
 
-const sourcesOf = new WeakMap<AbortSignal, readonly AbortSignal[]>();
-
-/**
- * As `AbortSignal.any`, which in Node 24 loses an abort or a time-out if its source is collected while the combined signal has no listener
- * (https://github.com/nodejs/node/issues/65995). Here the sources live as long as the combined signal, so one with a listener has to abort in the end.
- */
-export function anySignal(sources: readonly AbortSignal[]): AbortSignal {
-  // Node would retain a nested signal with a time-out for good
-  const leaves = sources.flatMap((source) => sourcesOf.get(source) ?? source);
-  const combined = AbortSignal.any(leaves);
-  sourcesOf.set(combined, leaves);
-  return combined;
-}
-
 /** Sleeps for this long, or until the signal aborts. */
 export async function pause(ms: number, signal: AbortSignal): Promise<void> {
   await sleep(ms, undefined, { signal }).catch(() => undefined);

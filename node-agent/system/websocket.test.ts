@@ -28,7 +28,7 @@ async function connected(t: TestContext) {
 
 /** Decodes masked text frames byte by byte, as RFC 6455 section 5.3 describes it. */
 function* framesIn(bytes: Buffer) {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     equal(bytes[at], 0x81);
     const short = bytes.readUInt8(at + 1) - 0x80;
     const length = short < 126 ? short : short === 126 ? bytes.readUInt16BE(at + 2) : bytes.readUIntBE(at + 4, 6);

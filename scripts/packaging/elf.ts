@@ -10,10 +10,12 @@ const BASELINE: Readonly<Record<string, string>> = {
   GLIBCXX: '3.4.25',
   CXXABI: '1.3.11',
   GCC: '7.0.0',
+  LIBATOMIC: '1.2',
 };
 
 const PACKAGE_OF: readonly (readonly [library: RegExp, debian: string])[] = [
   [/^(?:lib(?:c|m|dl|rt|pthread)|ld-linux-[\w-]+)\.so\.\d$/, 'libc6'],
+  [/^libatomic\.so\.1$/, 'libatomic1'],
   [/^libgcc_s\.so\.1$/, 'libgcc-s1'],
   [/^libstdc\+\+\.so\.6$/, 'libstdc++6'],
 ];

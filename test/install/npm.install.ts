@@ -1,4 +1,4 @@
-/** npm's packages on bare Debian with Node 20 and no compiler: a failover, an upgrade under running services, and the removal. */
+/** npm's packages on bare Debian with Node and no compiler: a failover, an upgrade under running services, and the removal. */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict';
 import { globSync } from 'node:fs';
 import { copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -34,7 +34,7 @@ const pidOf = (unit: string) => `systemctl show --value -p MainPID ${unit}`;
 for (const { number, suite } of DEBIANS)
   test(`Debian ${number}: npm install -g`, async (t) => {
     await using world = await World.start(suite, await nodeImage(suite));
-    match(await world.type('alice', 'node --version'), /^v20\./);
+    match(await world.type('alice', 'node --version'), /^v26\./);
     equal(await world.type('alice', 'command -v cc gcc || true'), '');
 
     await t.test('without its optional package the command says what to do', async () => {

@@ -72,9 +72,7 @@ type Found = Omit<Extract<CoordinatorProbe, { generation: number }>, 'identity'>
 
 /** A message from the coordinator, or its refusal of a non-member. */
 export type Received =
-  | DownMessage
-  | { readonly type: 'not-a-member' }
-  | { readonly type: 'rejected'; readonly rejection: Rejection };
+  DownMessage | { readonly type: 'not-a-member' } | { readonly type: 'rejected'; readonly rejection: Rejection };
 
 /** The address of a cluster's first coordinator. */
 export const FIRST_PLACE: CoordinatorLocation = { url: 'http://first.invalid/', clusterKey: 'first' };

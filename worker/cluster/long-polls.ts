@@ -36,7 +36,7 @@ export class LongPolls {
     isFinal: (value: T) => boolean,
   ): Promise<Result<T>> {
     const until = this.#time.elapsed() + waitMs;
-    for (let woken = true; ; ) {
+    for (let woken = true; ;) {
       const validMs =
         tokenId === undefined ? Number.POSITIVE_INFINITY : this.#tokens.validForMs(tokenId, this.#time.now());
       if (validMs === 0) return refuse('unauthorized', 'the token was revoked or has expired');

@@ -25,7 +25,7 @@ export async function receive(
   const until = time.elapsed() + maxMs;
   const reader = body.getReader({ mode: 'byob' });
   try {
-    for (let length = 0; ; ) {
+    for (let length = 0; ;) {
       const chunk = await nextChunk(reader, time, until);
       if (!chunk.ok) return chunk;
       if (chunk.value.byteLength === 0) return done(null);

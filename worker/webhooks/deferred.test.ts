@@ -36,7 +36,7 @@ class Followed extends Cluster {
   }
 
   async advance(ms: number): Promise<void> {
-    for (const until = this.now + ms; this.now < until; ) {
+    for (const until = this.now + ms; this.now < until;) {
       this.runFor(1_000);
       await this.#follow();
     }

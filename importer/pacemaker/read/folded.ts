@@ -49,7 +49,7 @@ export function unfolded(statements: Statements, file: string, text: string, kin
   const lineAt = (index: number) => ({ file, line: index + 1, lastLine: index + 1 });
   const what = `a terminal seems to have folded the text at column ${width}, so such lines are joined: check their values`;
   statements.note(lineAt(folds.indexOf(true)), 'folded lines', 'differently', what);
-  for (let first = folds.indexOf(true); first >= 0; ) {
+  for (let first = folds.indexOf(true); first >= 0;) {
     const last = folds.indexOf(false, first);
     const parts = lines.slice(first, last).map((line) => (widthOf(line) < width ? `${line} ` : line));
     const joined = parts.join('') + lines[last];

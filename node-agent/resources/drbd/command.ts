@@ -162,14 +162,7 @@ export function unfenced(name: string): { readonly reason: string; readonly is: 
 }
 
 export type DrbdErrorKind =
-  | 'two-primaries'
-  | 'data'
-  | 'unfenced'
-  | 'in-use'
-  | 'transient'
-  | 'no-module'
-  | 'undefined'
-  | 'other';
+  'two-primaries' | 'data' | 'unfenced' | 'in-use' | 'transient' | 'no-module' | 'undefined' | 'other';
 
 /** Texts of drbd_strings.c and drbdadm. */
 const KNOWN_ERRORS: readonly {

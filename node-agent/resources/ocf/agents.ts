@@ -90,8 +90,7 @@ export function installedAgents(root = OCF_ROOT): string[] {
 
 /** The result of an OCF agent's `meta-data` action. */
 export type MetadataResult =
-  | { readonly ok: true; readonly metadata: OcfMetadata }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly metadata: OcfMetadata } | { readonly ok: false; readonly reason: string };
 
 /** Caches meta-data by path until the file changes. */
 export class MetadataCache {

@@ -226,7 +226,7 @@ export class RoutedVip implements Resource {
       requested += 1;
       if (requested > 1) return;
       // the next monitor reports any that cannot be restored
-      for (let done = 0; done < requested && !over.signal.aborted; ) {
+      for (let done = 0; done < requested && !over.signal.aborted;) {
         done = requested;
         await this.#put(over.signal).catch(failure);
       }

@@ -28,7 +28,16 @@ export function isInstalled(program: string): boolean {
 /** Why packages cannot be installed into a copy of this machine; undefined when they can. */
 export function sandboxUnavailable(): string | undefined {
   if (process.getuid?.() !== 0) return 'installing packages needs root';
-  const needed = ['init-system-helpers', 'iproute2', 'libc6', 'libgcc-s1', 'libstdc++6', 'passwd', 'systemd'];
+  const needed = [
+    'init-system-helpers',
+    'iproute2',
+    'libatomic1',
+    'libc6',
+    'libgcc-s1',
+    'libstdc++6',
+    'passwd',
+    'systemd',
+  ];
   const lacks = needed.find(
     (name) => !/^Status: install ok installed$/m.test(command('dpkg-query', ['-s', name]).text),
   );

@@ -1,6 +1,7 @@
 /** Bare Debian by debootstrap, and the part of Debian's archive that the documents install. The hosts themselves reach no mirror. */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import manifest from '../../../package.json' with { type: 'json' };
 import { debianMirror, mustRun } from '../../lab/index.ts';
 import { cached } from './cached.ts';
 import { npmTarball } from './npm.ts';
@@ -12,7 +13,9 @@ export const DEBIANS = [
 export type Suite = (typeof DEBIANS)[number]['suite'];
 
 /** The packages that docs/get-started.md installs, and those that Holdfast's depend on or recommend. */
-const WANTED = 'ca-certificates curl e2fsprogs gcc git gpgv iproute2 iputils-ping libc6-dev nginx'.split(' ');
+const WANTED = 'ca-certificates curl e2fsprogs gcc git gpgv iproute2 iputils-ping libatomic1 libc6-dev nginx'.split(
+  ' ',
+);
 
 const env = { ...process.env, LC_ALL: 'C', DEBIAN_FRONTEND: 'noninteractive' };
 
@@ -25,12 +28,16 @@ export function bareImage(suite: Suite): Promise<string> {
   });
 }
 
-/** The bare image plus Node 20: Debian 13's own with npm 9, or on Debian 12 (Node 18) nodejs.org's with npm 11. */
+/** The npm that comes with Node 26, and the latest. */
+const NPM: Readonly<Record<Suite, string>> = { bookworm: '11.21.3', trixie: '12.2.3' };
+
+/** The bare image plus nodejs.org's Node, in the version that the build uses, and npm. */
 export async function nodeImage(suite: Suite): Promise<string> {
   const bare = await bareImage(suite);
-  return await cached(`${suite}-node`, async (root) => {
+  const version = manifest.devDependencies.node;
+  return await cached(`${suite}-node-${version}-npm-${NPM[suite]}`, async (root) => {
     await mustRun(['cp', '-a', `${bare}/.`, root]);
-    if (suite === 'trixie') return await installInto(root, 'nodejs npm');
+    await installInto(root, 'libatomic1');
     const unpack = async (tarball: string, into: string, ...members: string[]) => {
       await mkdir(join(root, into), { recursive: true });
       await mustRun([
@@ -44,8 +51,8 @@ export async function nodeImage(suite: Suite): Promise<string> {
         ...members,
       ]);
     };
-    await unpack(await npmTarball(`node-linux-${process.arch}`, '20.20.2'), 'usr/local', 'package/bin/node');
-    await unpack(await npmTarball('npm', '11.19.1'), 'usr/local/lib/node_modules/npm');
+    await unpack(await npmTarball(`node-linux-${process.arch}`, version), 'usr/local', 'package/bin/node');
+    await unpack(await npmTarball('npm', NPM[suite]), 'usr/local/lib/node_modules/npm');
     for (const name of ['npm', 'npx']) {
       await mustRun(['ln', '-s', `../lib/node_modules/npm/bin/${name}-cli.js`, join(root, 'usr/local/bin', name)]);
       await mustRun(['chmod', '755', join(root, 'usr/local/bin', name)]);
@@ -58,7 +65,7 @@ export async function rpmImage(suite: Suite): Promise<string> {
   const bare = await bareImage(suite);
   return await cached(`${suite}-rpm`, async (root) => {
     await mustRun(['cp', '-a', `${bare}/.`, root]);
-    await installInto(root, 'ansible-core ca-certificates curl dnf gpg iproute2 rpm zypper');
+    await installInto(root, 'ansible-core ca-certificates curl dnf gpg iproute2 libatomic1 rpm zypper');
   });
 }
 

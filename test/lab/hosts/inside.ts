@@ -5,7 +5,7 @@ import { join } from 'node:path';
 export async function resolveInside(root: string, path: string): Promise<string> {
   let parts = path.split('/').filter((part) => part !== '' && part !== '.');
   let resolved: string[] = [];
-  for (let followed = 0; parts.length > 0; ) {
+  for (let followed = 0; parts.length > 0;) {
     const [part = '', ...rest] = parts;
     parts = rest;
     if (part === '..') {

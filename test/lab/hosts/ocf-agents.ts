@@ -13,8 +13,7 @@ import type { Host } from './host.ts';
 
 /** The directory with the unpacked packages, or the reason for a skipped test. */
 export type OcfAgents =
-  | { readonly root: string; readonly unavailable?: never }
-  | { readonly root?: never; readonly unavailable: string };
+  { readonly root: string; readonly unavailable?: never } | { readonly root?: never; readonly unavailable: string };
 
 const SUITE = 'trixie';
 const PACKAGES = {

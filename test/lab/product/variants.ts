@@ -33,7 +33,7 @@ export async function agentOfVersion(major: number, minor: number): Promise<stri
     outfile,
     bundle: true,
     platform: 'node',
-    target: 'node24',
+    target: 'node26',
     format: 'cjs',
     // cli/installed.ts finds dist/ relative to its own directory
     define: { 'import.meta.dirname': JSON.stringify(join(repoRoot, 'cli')), 'import.meta.main': 'false' },

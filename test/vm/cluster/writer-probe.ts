@@ -104,7 +104,7 @@ const pause = () => new Promise((resolve) => setTimeout(resolve, Number(interval
 
 async function write(): Promise<never> {
   let connection: Connection | undefined;
-  for (let number = Number(first); ; ) {
+  for (let number = Number(first); ;) {
     const sentMs = monotonicMs();
     let sent = false;
     try {

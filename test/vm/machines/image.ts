@@ -16,7 +16,17 @@ const SUITE = 'bookworm';
 const PACKAGES: readonly string[] = [
   ...['systemd', 'systemd-sysv', 'dbus', 'udev', 'kmod', 'init-system-helpers', 'busybox-static'],
   ...['iproute2', 'iputils-ping', 'iputils-arping', 'openssh-server', 'procps', 'psmisc', 'curl', 'e2fsprogs'],
-  ...['drbd-utils', 'lvm2', 'resource-agents', 'mariadb-server', 'nginx', 'libstdc++6', 'libgcc-s1', 'ca-certificates'],
+  ...[
+    'drbd-utils',
+    'lvm2',
+    'resource-agents',
+    'mariadb-server',
+    'nginx',
+    'libatomic1',
+    'libstdc++6',
+    'libgcc-s1',
+    'ca-certificates',
+  ],
   ...['nfs-kernel-server', 'docker.io', 'docker-compose', 'libvirt-daemon-system', 'libvirt-clients'],
   ...['qemu-system-x86', 'apparmor'],
 ];

@@ -93,7 +93,7 @@ describe('a change', () => {
     const cluster = settledEverywhere({ web: everywhere });
     apply(cluster, { web: { ...everywhere, resources: [unit('apache2')] } });
     const least: number[] = [];
-    for (const endMs = cluster.now + ROLLED_MS; cluster.now < endMs; ) {
+    for (const endMs = cluster.now + ROLLED_MS; cluster.now < endMs;) {
       cluster.round();
       least.push(servedOn(cluster).length);
       equal(stateOf(cluster, 'web'), 'running', 'nobody is alarmed by a change');
@@ -231,7 +231,7 @@ describe('an operator', () => {
     const cluster = settledEverywhere({ web: everywhere });
     equal(cluster.handle({ type: 'group-restart', group: 'web', operation: 'o1' }).refused, undefined);
     match(cluster.handle({ type: 'group-restart', group: 'web', operation: 'o2' }).refused?.detail ?? '', /already/);
-    for (const endMs = cluster.now + ROLLED_MS; cluster.now < endMs; ) {
+    for (const endMs = cluster.now + ROLLED_MS; cluster.now < endMs;) {
       cluster.round();
       equal(servedOn(cluster).length >= 2, true, `at ${cluster.now}`);
     }
@@ -422,7 +422,7 @@ describe('an address with a group that runs everywhere', () => {
   test('moves once, to an updated node, before a change stops the instance', () => {
     const cluster = steady();
     apply(cluster, { web: { ...everywhere, resources: [unit('apache2')] }, entry });
-    for (const endMs = cluster.now + ROLLED_MS; cluster.now < endMs; ) {
+    for (const endMs = cluster.now + ROLLED_MS; cluster.now < endMs;) {
       cluster.round();
       const place = cluster.place('entry');
       if (place !== '') equal(servedOn(cluster).includes(place), true, `at ${cluster.now} it is served on ${place}`);

@@ -174,7 +174,7 @@ describe('needs of a group', () => {
       conditions.set({ [leader]: true, ...Object.fromEntries(others.map((node) => [node, false])) });
       cluster.runFor(SOON_MS);
       equal(cluster.place('db'), leader);
-      for (const until = cluster.now + MINUTE_MS; cluster.now < until; ) {
+      for (const until = cluster.now + MINUTE_MS; cluster.now < until;) {
         cluster.round(1_000);
         kinds.push(...cluster.eventKinds);
       }
@@ -189,7 +189,7 @@ describe('needs of a group', () => {
     const conditions = Conditions.steady();
     const { cluster } = conditions;
     const slowly = (ms: number) => {
-      for (const until = cluster.now + ms; cluster.now < until; ) cluster.round(1_000);
+      for (const until = cluster.now + ms; cluster.now < until;) cluster.round(1_000);
     };
     cluster.log.length = 0;
     for (let turn = 0; turn < 30; turn++) {
@@ -396,7 +396,7 @@ describe('needs of a group', () => {
     const { cluster } = conditions;
     const events: unknown[] = [];
     const run = (ms: number) => {
-      for (const until = cluster.now + ms; cluster.now < until; ) {
+      for (const until = cluster.now + ms; cluster.now < until;) {
         cluster.round(500);
         events.push(...cluster.events.map(({ code, node, params }) => [code, node, params]));
       }

@@ -7,7 +7,7 @@ import { clusterRunning, documentOf, renewals } from '../testing/exclusive-keys.
 
 /** Every node reports, and claims only if the test says so. */
 function waits(cluster: TestCluster, ms: number, nodes: readonly string[] = ['alice', 'bob', 'carol']): void {
-  for (const until = cluster.now + ms; cluster.now < until; ) {
+  for (const until = cluster.now + ms; cluster.now < until;) {
     cluster.tickAfter(Math.min(1_000, until - cluster.now), nodes);
   }
 }

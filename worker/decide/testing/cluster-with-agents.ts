@@ -89,7 +89,7 @@ export class ClusterWithAgents extends TestCluster {
 
   /** Runs rounds for this long. */
   runFor(ms: number): void {
-    for (const until = this.now + ms; this.now < until; ) this.round();
+    for (const until = this.now + ms; this.now < until;) this.round();
   }
 
   #report(node: string, agent: Agent): void {

@@ -37,7 +37,7 @@ export class ClusterWithOperations extends ClusterWithAgents {
 
   /** A long time passes, with a report of each node every second. */
   runLong(ms: number): void {
-    for (const until = this.now + ms; this.now < until; ) this.round(1_000);
+    for (const until = this.now + ms; this.now < until;) this.round(1_000);
   }
 
   /** Saves the data, runs a callback, and restarts on the saved data. The nodes report the generation they saw last. */

@@ -113,7 +113,7 @@ export function oneWord(text: string): string {
 export function pairsIn(text: string, at: Span): Pair[] {
   const pairs: { name: string; value: string; at: Span }[] = [];
   const unclosed = new Set<string>();
-  for (let index = 0; index < text.length; ) {
+  for (let index = 0; index < text.length;) {
     const space = text.indexOf(' ', index);
     let end = space < 0 ? text.length : space;
     const word = text.slice(index, end);

@@ -90,7 +90,7 @@ export class Daemon {
 
   /** Waits as a request does whose answer depends on a container. */
   async until(signal: AbortSignal, isMet: () => boolean): Promise<void> {
-    for (let ms = 20; !(await this.call('inspect', signal, isMet, ms)); ) ms = Math.min(2 * ms, 500);
+    for (let ms = 20; !(await this.call('inspect', signal, isMet, ms));) ms = Math.min(2 * ms, 500);
   }
 }
 

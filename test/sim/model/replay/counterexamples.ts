@@ -46,7 +46,7 @@ export function replayCounterexample(bounds: Bounds, dropped: readonly GuardName
   };
   let behind: ReplayResult | undefined;
   for (const step of trace) {
-    for (let delivered = eager; delivered; ) {
+    for (let delivered = eager; delivered;) {
       delivered = false;
       for (const choice of both.walk.choices().filter((each) => LENGTHENS.has(moveName(each.step)))) {
         const why = refuses(choice);
