@@ -1,7 +1,7 @@
 /** Inserts an unknown word at every position of every notation. No reader may skip it. */
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Draft } from './draft.ts';
 import { importHeartbeat } from './heartbeat/index.ts';
 import { importKeepalived } from './keepalived/index.ts';

@@ -1,6 +1,6 @@
 /** Imports a test's files and gives access to the document and report. */
 import { deepEqual, ok } from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parse } from 'yaml';
 import type { Draft } from '../draft.ts';
 import { NOT_UNDERSTOOD, outputOf } from '../output/index.ts';

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { NodeGroup, Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { preflightRequestSchema } from '../../schemas/wire/tasks.ts';

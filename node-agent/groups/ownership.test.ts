@@ -1,7 +1,7 @@
 /** A resource that moves between the groups of a node always has one owner, and ends up in its last declared group. */
 import { deepEqual } from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { EVERYWHERE, TestNode } from './testing/node.ts';
 
 const LEASED = ['db', 'web', 'mail'];

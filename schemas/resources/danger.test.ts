@@ -4,7 +4,7 @@
  */
 import { equal, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { conditionDanger, readNeed } from './conditions.ts';
 import { readRoute, readRule, routeDanger, ruleDanger } from './routing.ts';
 

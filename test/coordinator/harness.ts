@@ -115,7 +115,7 @@ export async function startCoordinator(
       await setTimeout(1);
     },
     async objectCount() {
-      return (await server.listDurableObjectIds('CLUSTER')).length;
+      return (await server.listDurableObjectIds(CLASSES.CLUSTER)).length;
     },
     async withClock(offsetMs, act) {
       const shift = (ms: number) => coordinator.admin('POST', '/v1/test/clock', { offsetMs: ms });

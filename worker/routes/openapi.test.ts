@@ -3,7 +3,7 @@ import { equal, ok } from 'node:assert/strict';
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { problemSchema } from '../../schemas/api/api.ts';
 import { auditFault } from '../../schemas/api/audit-chain.ts';
 import type { Route } from '../../schemas/api/route.ts';

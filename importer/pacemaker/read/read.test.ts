@@ -1,6 +1,6 @@
 import { deepEqual, equal, match, ok, throws } from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ImportError } from '../../source.ts';
 import { readPacemaker } from './index.ts';
 import { pacemakerKind } from './kind.ts';

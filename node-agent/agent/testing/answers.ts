@@ -2,7 +2,7 @@
  * Generates the replies of a compromised coordinator. Most are well-behaved, so that leases are granted and groups run;
  * the others are arbitrary valid or invalid messages.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LEASE_PROFILES, type LeaseTiming } from '../../../schemas/lease-timing.ts';
 import {
   DEFAULT_POLICY,

@@ -1,5 +1,5 @@
 /** Generates hostile checks, needs, scripts, routes and rules. Other machines have documentation addresses. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Check, Need, Route, Rule } from '../../../schemas/resources/index.ts';
 import { type Fuzzer, mostly, optional } from './fuzzer.ts';
 

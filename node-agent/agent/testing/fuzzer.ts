@@ -1,5 +1,5 @@
 /** Generates the strings that a compromised coordinator may send. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const HOSTILE = [
   ...['-o', '--help', '-rf', '--', '-', '', ' ', '*', '.', '..', '/', '%s', '"', "'", '\\', '~', '#'],

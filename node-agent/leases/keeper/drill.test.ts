@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import type { DrillFindings } from '../../../schemas/wire/drill.ts';
 import { heldLease, Keeper, renewed, START } from '../testing/keeper.ts';

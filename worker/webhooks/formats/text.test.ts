@@ -1,7 +1,7 @@
 /** In every format, arbitrary text stays one line of literal text within the receiver's limits. */
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as z from 'zod';
 import { type Notice, noticeSchema, type WebhookFormat, webhookFormats } from '../../../schemas/api/webhook.ts';
 import { MAX_GROUPS, MAX_NAME_LENGTH } from '../../../schemas/limits.ts';

@@ -5,7 +5,7 @@
 
 import { deepEqual, ok } from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Config } from '../../../../schemas/document/config.ts';
 import { parseDocument } from '../../../../schemas/document/document.ts';
 import { RUNS_EVERYWHERE } from '../../../../schemas/wire/capabilities.ts';
