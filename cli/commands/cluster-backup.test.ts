@@ -1,5 +1,5 @@
 /** Backup, restore and deletion against the coordinator on workerd. test/lab/scenarios/coordinator/backup.test.ts does them with real agents. */
-import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { deepEqual, doesNotReject, equal, match, ok } from 'node:assert/strict';
 import { mkdir, mkdtemp, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -79,6 +79,21 @@ test('a deleted cluster is fully restored, is marked as restored, and sends no n
   await isNotified('shop', 'coordinator.restored');
   equal(reported('shop').filter(({ kind }) => kind === 'group.stop-requested').length, 1);
   match((await cli('cluster delete shop --confirm shop')).err, /does not know yet what runs/);
+});
+
+test('opening an incident leaves no cursor open, which would keep a restore from dropping its table', async () => {
+  await coordinator.createCluster('outage', documentOf('outage', ['alice', 'bob']));
+  await webhookOf('outage');
+  await coordinator.joinOwner('outage', 'alice');
+  // the search for the incident's first sign ends at the newest of these events, with rows left to read
+  const running = `(${Date.now()}, 'group.running', 'info', 'web', '')`;
+  await coordinator.sql(
+    'outage',
+    `INSERT INTO event (at, kind, severity, service_group, detail) VALUES ${Array(3).fill(running)}`,
+  );
+  await isNotified('outage', 'group.lease-expired');
+  await coordinator.sql('outage', 'CREATE TABLE scratch (id)');
+  await doesNotReject(coordinator.sql('outage', 'DROP TABLE scratch'));
 });
 
 test('a restore over the same cluster asks for its name, and keeps keys, members, revocations and logs', async () => {

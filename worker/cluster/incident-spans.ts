@@ -87,7 +87,8 @@ function keptRunning(sql: Sql, { kind, epoch }: Logged, group: string): boolean 
 
 /** When a resource first failed within INCIDENT_SIGN_MS before this event without recovering since; null: none did. */
 function firstSign(sql: Sql, { seq, at, group }: { seq: number; at: number; group: string }): number | null {
-  const events = sql.exec<{ at: number; kind: string }>(
+  const events = select<{ at: number; kind: string }>(
+    sql,
     'SELECT at, kind FROM event WHERE service_group = ? AND seq < ? AND at >= ? ORDER BY seq DESC',
     group,
     seq,

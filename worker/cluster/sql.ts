@@ -2,7 +2,8 @@
 
 export type SqlValue = ArrayBuffer | string | number | null;
 
-export interface Rows<T> extends Iterable<T> {
+/** Not iterable: in workerd, a cursor that is not read to its end blocks every DROP TABLE until it is collected. */
+export interface Rows<T> {
   toArray(): T[];
   /** Throws unless there is exactly one. */
   one(): T;
@@ -19,7 +20,7 @@ export function rowsOf<T>(rows: T[], query: string): Rows<T> {
     if (row === undefined || rows.length > 1) throw new Error(`${rows.length} rows, not one: ${query}`);
     return row;
   };
-  return { toArray: () => rows, one, [Symbol.iterator]: () => rows[Symbol.iterator]() };
+  return { toArray: () => rows, one };
 }
 
 /** @returns all rows at once. */
