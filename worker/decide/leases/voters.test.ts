@@ -301,6 +301,19 @@ describe('a group whose owner runs on promises', () => {
     equal(statusOf(cluster.state, cluster.now).groups.db?.state, 'running');
   });
 
+  test('is not one whose owner is declared dead while a promise to it is unexpired', () => {
+    const cluster = TestCluster.running('alice');
+    cluster.wait(TAKEOVER_MS, ['bob', 'carol']);
+    cluster.handle({ type: 'confirm-dead', node: 'alice' });
+    cluster.report('bob', { promised: [{ group: 'db', epoch: 1 }] });
+    const { state, reasonCode, reason, owner } = statusOf(cluster.state, cluster.now).groups.db;
+    deepEqual([state, reasonCode, owner], ['waiting', 'promised', null]);
+    match(reason, /^alice is declared dead; the promise of bob to it must expire/);
+    deepEqual(cluster.claim('carol').grants, []);
+    cluster.report('bob');
+    equal(cluster.claim('bob').grants[0]?.epoch, 2);
+  });
+
   test('is not one that has just begun, whose voter reports its first promise', () => {
     const cluster = TestCluster.running('alice');
     cluster.report('bob', { promised: [{ group: 'db', epoch: 1 }] });

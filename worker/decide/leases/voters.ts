@@ -227,7 +227,7 @@ export function voterTimes(state: ClusterState, now: number): number[] {
   return since.map((at) => at + timeoutMs).filter((at) => at > now);
 }
 
-/** Nodes that report a promise to the group's owner, which keeps running the group without the coordinator. */
+/** Nodes that report a promise to the group's owner. Unless it is proven dead, it keeps running the group without the coordinator. */
 export function promisingNodes(state: ClusterState, { name, lease }: GroupRecord, now: number): string[] {
   if (lease === null || lease.released) return [];
   return Object.entries(state.volatile.nodes).flatMap(([node, { promised }]) => {

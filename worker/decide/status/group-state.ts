@@ -51,7 +51,7 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     return { state: group.shown };
   const reports = group.lease !== null && ownerReports(state, group.lease, now);
   const voters = reports ? [] : promisingNodes(state, group, now);
-  if (voters.length > 0 && group.lease !== null && isServed(group.run?.state)) {
+  if (voters.length > 0 && group.lease?.provenDeadAt === null && isServed(group.run?.state)) {
     const reason = `${group.lease.owner} does not reach the coordinator and keeps running it on the promise of ${voters.join(', ')}`;
     return shownAs('degraded', 'lives-on-promises', reason);
   }
@@ -94,6 +94,11 @@ export function groupState(state: ClusterState, group: GroupRecord, now: number)
     if (best !== undefined) return shownAs('waiting', last.code, `${last.after} ${best} takes over${caveat}`);
     const violations = firstViolations(rank(state, group, now, { exceptOwner: true }), group.name);
     return shownAs('waiting', last.code, `${last.after} no other node can take it (`, ...violations, ')');
+  }
+  if (voters.length > 0 && group.lease !== null && group.lease.provenDeadAt !== null) {
+    const dead = group.lease.owner;
+    const reason = `${dead} is declared dead; the promise of ${voters.join(', ')} to it must expire (if it does not, ${dead} is still running)`;
+    return shownAs('waiting', 'promised', reason);
   }
   const [unfenced] = best === undefined ? [] : unfencedNodes(state, group, best);
   if (unfenced !== undefined) return shownAs('waiting', 'awaits-fencing', unfencedText(state, group, unfenced, now));

@@ -18,9 +18,10 @@ import { type OutageCause, outageCause } from './reason-codes.ts';
 
 /** The node that holds the lease, or keeps running the group on promises without reaching the coordinator. */
 export function ownerOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
-  return (
-    currentOwner(state, group, now) ?? (promisingNodes(state, group, now).length > 0 ? group.lease?.owner : undefined)
-  );
+  const { lease } = group;
+  // a promise outlasts the proof of its owner's death
+  const runsOnPromises = lease?.provenDeadAt === null && promisingNodes(state, group, now).length > 0;
+  return currentOwner(state, group, now) ?? (runsOnPromises ? lease.owner : undefined);
 }
 
 /** True if a silent owner may keep running the group on promises. */
