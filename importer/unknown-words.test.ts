@@ -10,7 +10,7 @@ import { CIB, CRMSH, PCS_COMMANDS, PCS_CONFIG_0_9, PCS_CONFIG_0_12 } from './pac
 import { importReactor } from './reactor/index.ts';
 import { ImportError } from './source.ts';
 
-const NAMES = fc.sample(fc.stringMatching(/^zq[a-z]{4}$/), { seed: 40, numRuns: 50 });
+const NAMES = await fc.sample(fc.stringMatching(/^zq[a-z]{4}$/), { seed: 40, numRuns: 50 });
 
 /** Where to insert, and what. `%` stands for the unknown name. */
 type Insertion = readonly [positions: RegExp, ...texts: string[]];

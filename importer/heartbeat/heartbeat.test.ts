@@ -100,11 +100,15 @@ test('a haresources with only services is recognised by its file name', () => {
   equal(recognise([{ name: 'ha.d/haresources', text: 'ben nginx\n' }]), 'heartbeat');
 });
 
-test('corrupted input gives an ImportError or a verdict for every line', () => {
-  survivesCorruption(importHeartbeat, `${FILES}anna 192.0.2.6/24 IProute::192.0.2.1 Own::a LVM::data\n`);
+test('corrupted input gives an ImportError or a verdict for every line', async () => {
+  await survivesCorruption(importHeartbeat, `${FILES}anna 192.0.2.6/24 IProute::192.0.2.1 Own::a LVM::data\n`);
   const withResources: typeof importHeartbeat = (sources, given) =>
     importHeartbeat(sources, { ...given, find: (name) => (name === 'haresources' ? [{ name, text: FILES }] : []) });
-  survivesCorruption(withResources, `${HA_CF}ping a\nrespawn x /opt/ipfail\nrespawn x /opt/y z\nwatchdog /dev/w\n`, 25);
+  await survivesCorruption(
+    withResources,
+    `${HA_CF}ping a\nrespawn x /opt/ipfail\nrespawn x /opt/y z\nwatchdog /dev/w\n`,
+    25,
+  );
 });
 
 test('stonith protects a unit too, and the steps mask Heartbeat', () => {

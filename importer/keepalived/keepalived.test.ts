@@ -322,11 +322,11 @@ test('a group without a valid address is left out with its scripts, and the firs
   match(steps[0] ?? '', /^First repair the left-out groups \(web\)/);
 });
 
-test('corrupted input gives an ImportError or a verdict for every line', () => {
+test('corrupted input gives an ImportError or a verdict for every line', async () => {
   const settings =
     'track_script { up }; notify /opt/report; virtual_routes {; 10.0.0.0/8 via 192.0.2.1; }; preempt_delay 5';
   const rest = conf('vrrp_sync_group G {; group { WEB }; }; virtual_server 192.0.2.10 80 {; lb_algo rr; }');
-  survivesCorruption(
+  await survivesCorruption(
     importKeepalived,
     SHARED + script('up', 'script "pidof x"; weight 3; fall 2') + instance(settings) + rest,
   );

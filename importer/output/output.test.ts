@@ -51,13 +51,13 @@ groups:
   );
 });
 
-test('no value is misread by YAML 1.1 or 1.2, and no text leaves its comment', () => {
+test('no value is misread by YAML 1.1 or 1.2, and no text leaves its comment', async () => {
   const pieces = ['no', '1e3', '0x1f', '1:30', '~', ' ', ': ', ' #', ',', '\n', '\r', '\u0085', '\u2028', '\u001b'];
   const text = fc.oneof(
     fc.string(),
     fc.string({ unit: fc.constantFrom(...pieces, '-', '"', 'a', '2001-01-01', '.5') }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (value, comment) => {
       const resources = [{ written: { ocf: { agent: 'a:b', params: { p: value } } }, old: [], at: at(1), comment }];
       const groups = [group('007', [], { resources, comment }), group('x', [], { resources, leftOut: comment })];

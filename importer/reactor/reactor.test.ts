@@ -93,8 +93,8 @@ test('a named container is created after the promoters have stopped, and an unna
   match(steps.join('\n'), /^systemctl stop .*podman create --name=shop --pull=never shop$/ms);
 });
 
-test('corrupted input gives an ImportError or a verdict for every line', () => {
-  survivesCorruption(
+test('corrupted input gives an ImportError or a verdict for every line', async () => {
+  await survivesCorruption(
     importReactor,
     `${WIKI}${promoter('start = ["ocf:a:b c d=e"]\ntarget-as = "Wants"', 'b')}[[umh]]\n`,
     80,

@@ -52,7 +52,7 @@ export function imported(translate: Translator, files: readonly (string | Source
 }
 
 /** Asserts that random text and corrupted copies of `valid` give an `ImportError` or a verdict for every line. */
-export function survivesCorruption(translate: Translator, valid: string, numRuns = 40): void {
+export async function survivesCorruption(translate: Translator, valid: string, numRuns = 40): Promise<void> {
   const piece = fc.oneof(
     fc.constantFrom(...new Set(valid.split(/ +/))),
     fc.constantFrom(...'{}[]"\'\\\n#$@~=,:/. ', '', '__proto__', 'constructor', '-1', '1e99'),
@@ -65,7 +65,7 @@ export function survivesCorruption(translate: Translator, valid: string, numRuns
     fc.string({ unit: 'binary' }),
     fc.array(piece, { maxLength: 60, size: 'max' }).map((pieces) => pieces.join(' ')),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof({ arbitrary: damaged, weight: 4 }, { arbitrary: random, weight: 1 }), (text) => {
       try {
         imported(translate, [`${text}\n`]);

@@ -24,7 +24,7 @@ const SEED = Number(process.env.HOLDFAST_FUZZ_SEED ?? 20_261_129);
 /** Replies per report. */
 const AT_ONCE = 10;
 /** Replies generated per batch. Generating blocks the event loop, and the guard's timeout is two seconds. */
-const CHUNK = 25;
+const CHUNK = 3 * AT_ONCE;
 /** The highest epoch of `web` that the node has on its disk when it starts. */
 const SEEN = 40;
 const STALLED_MS = 60_000;
@@ -121,10 +121,6 @@ test('whatever the coordinator answers, nothing is executed that the policy does
   let sent = 0;
   let revision = 10;
   let waiting: Answer[] = [];
-  const next = (): Answer | undefined => {
-    if (waiting.length === 0) waiting = fc.sample(answers, { numRuns: CHUNK, seed: SEED + sent });
-    return waiting.pop();
-  };
   let stalled: NodeJS.Timeout | undefined;
   let newest: Parameters<typeof coordinator.onReport> | undefined;
   coordinator.onReport = (...asked) => {
@@ -132,7 +128,8 @@ test('whatever the coordinator answers, nothing is executed that the policy does
     newest = asked;
     if (isWaiting) return;
     // otherwise a slow machine would receive the next document before it has acted on this one
-    void machine.settled().then(() => {
+    void machine.settled().then(async () => {
+      if (waiting.length < AT_ONCE) waiting = await fc.sample(answers, { numRuns: CHUNK, seed: SEED + sent });
       const [report, send] = newest ?? asked;
       newest = undefined;
       answer(report, send);
@@ -153,7 +150,7 @@ test('whatever the coordinator answers, nothing is executed that the policy does
       fail(new Error(`after ${sent} answers the agent has done too little: ${missing?.join(', ')}`));
     if (isEnough || record.troubles.length > 40) finish();
     for (let one = 0; one < AT_ONCE && !isEnough; one++) {
-      const answer = next();
+      const answer = waiting.pop();
       if (answer === undefined) break;
       const text = textOfAnswer(answer, { report, epochs, revision: ++revision });
       sent += 1;

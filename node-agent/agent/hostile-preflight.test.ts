@@ -88,9 +88,8 @@ test('any preflight only reads, and reveals nothing that the policy does not nam
 
   const { promise: done, resolve: finish, reject: fail } = Promise.withResolvers<void>();
   // an invalid request is dropped with the whole reply, which the fuzz test of replies covers
-  const questions = fc
-    .sample(questioned, { numRuns: QUESTIONS, seed: SEED })
-    .filter((groups) => preflightRequestSchema.safeParse({ id: 'q', groups }).success);
+  const sampled = await fc.sample(questioned, { numRuns: QUESTIONS, seed: SEED });
+  const questions = sampled.filter((groups) => preflightRequestSchema.safeParse({ id: 'q', groups }).success);
   let asked = 0;
   let stalled: NodeJS.Timeout | undefined;
   const judge = ({ judged, refusals }: NonNullable<Report['examined']>, groups: readonly NodeGroup[]) => {

@@ -55,7 +55,7 @@ async function running(document) {
 
 test('one group owns a resource, whatever documents, leases, pauses and crashes follow each other', () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       documents,
       fc.array(steps, { minLength: 3, maxLength: 14 }),
       fc.array(fc.constantFrom(1, 2, 30, 200), { minLength: 1, maxLength: 7 }),

@@ -38,7 +38,7 @@ const target = fc.oneof(
   fc.record({ interface: some('eth0', 'br-lan', 'eth0:1', 'ü', 'a b', 'wan"1', '..') }),
 );
 
-test('every condition parsed from a document passes the node’s validation', () => {
+test('every condition parsed from a document passes the node’s validation', async () => {
   let read = 0;
   const check = fc.property(target, (written) => {
     const need = readNeed(written, () => undefined);
@@ -46,7 +46,7 @@ test('every condition parsed from a document passes the node’s validation', ()
     read += 1;
     equal(conditionDanger(JSON.parse(JSON.stringify(need))), undefined);
   });
-  fc.assert(check, RUNS);
+  await fc.assert(check, RUNS);
   ok(read > RUNS.numRuns / 5, `${read} were read`);
 });
 
@@ -81,7 +81,7 @@ const rule = fc
   )
   .map(([words, where]) => `${words} table ${where}`);
 
-test('every route and rule parsed from a document passes the node’s validation', () => {
+test('every route and rule parsed from a document passes the node’s validation', async () => {
   const read = { routes: 0, rules: 0 };
   const check = fc.property(route, rule, (one, other) => {
     const [found, asked] = [readRoute(one, IPS), readRule(other, IPS)];
@@ -90,6 +90,6 @@ test('every route and rule parsed from a document passes the node’s validation
     read.routes += Number(found.ok);
     read.rules += Number(asked.ok);
   });
-  fc.assert(check, RUNS);
+  await fc.assert(check, RUNS);
   ok(Math.min(read.routes, read.rules) > RUNS.numRuns / 20, JSON.stringify(read));
 });

@@ -170,7 +170,7 @@ test(`${REQUESTS} requests over every operation: every response is documented, a
     const pattern = found.path.replaceAll(/\{(\w+)\}/g, ':$1');
     const route = Object.values<Route>(ROUTES).find(({ method, path }) => method === found.method && path === pattern);
     ok(route, pattern);
-    for (const { url, init } of fc.sample(requests(found), { numRuns: each, seed: SEED + index })) {
+    for (const { url, init } of await fc.sample(requests(found), { numRuns: each, seed: SEED + index })) {
       // a name `..` leads to the cluster itself, which is another operation
       if (/^\/v1\/clusters\/[^/]+\/$/.test(new URL(url).pathname)) continue;
       // a cluster named `..` leads to the operation for all clusters

@@ -177,10 +177,10 @@ test('a short text that causes too much work is rejected', () => {
   match(read('primitive a Dummy\nlocation l /(a+)+b/ 1: n').findings[0]?.what ?? '', /repeats a group/);
 });
 
-test('corrupted input gives an ImportError or a model that covers every line', () => {
+test('corrupted input gives an ImportError or a model that covers every line', async () => {
   const pieces = SAMPLES.flatMap(([, text]) => text.split(/\s+/)).concat('\n', '\\\n', ...'"\'$`;()[]{}<>=:# ');
   const edit = fc.tuple(fc.nat(), fc.nat(12), fc.oneof(fc.constantFrom(...pieces), fc.string({ unit: 'binary' })));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom<string>('', ...SAMPLES.map(([, text]) => text)),
       fc.array(edit, { maxLength: 6 }),

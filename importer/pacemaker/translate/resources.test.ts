@@ -106,7 +106,7 @@ test('DRBD, read-only NFS and a single-node disk require no watchdog', () => {
     equal(imported(text).config.groups.r.fence, 'guard');
 });
 
-test('whatever the constraints, apply accepts every group and each line has a verdict', () => {
+test('whatever the constraints, apply accepts every group and each line has a verdict', async () => {
   const names = ['a', 'b', 'c', 'g', 'e', 'cl', 'ms_r0', 'pgs', 'fs'];
   const name = fc.constantFrom(...names);
   const score = fc.constantFrom('inf', 'inf', '-inf', '100', '-100', '0');
@@ -123,7 +123,7 @@ test('whatever the constraints, apply accepts every group and each line has a ve
   );
   const resources = `${units('a', 'b', 'd', 'e', 'f')}\nprimitive c systemd:c meta target-role=Stopped\ngroup g d e\nclone cl f\n${drbd('r0')}
     primitive pg pgsql\nms pgs pg\nprimitive fs Filesystem params device=/dev/sdb directory=/srv fstype=ext4`;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(statement, { maxLength: 14, size: 'max' }), (statements) => {
       const text = statements.map((one, index) => one.replace('ID', `c${index}`)).join('\n');
       const { groups, config, sources } = imported(`${resources}\n${text}`, ['alice', 'bob', 'carol']);

@@ -202,7 +202,7 @@ test('a late evaluation gives the same result', () => {
   equal(stop?.afterMs, T.leaseMs - T.stopMs);
 });
 
-test('a real outage matches the drill’s prediction', () => {
+test('a real outage matches the drill’s prediction', async () => {
   const voters = ['alice', 'bob', 'carol'];
   const seconds = (min: number, max: number) => fc.integer({ min, max }).map((count) => count * 1_000);
   const silence = fc.tuple(seconds(-2, 12), seconds(0, 4)).map(([from, forMs]) => [from, from + forMs] as const);
@@ -212,7 +212,7 @@ test('a real outage matches the drill’s prediction', () => {
     abstainers: fc.subarray(voters),
   });
   const counts = { stops: 0, goesOn: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(stories, (story) => {
       const [stop] = drilled(story).stops;
       const { lostMs } = played(story, 'outage');

@@ -89,13 +89,13 @@ const RECEIVERS: Record<WebhookFormat, (body: unknown) => void> = {
 };
 
 for (const format of webhookFormats) {
-  test(`${format}: any text is one printable line that the receiver accepts`, () => {
+  test(`${format}: any text is one printable line that the receiver accepts`, async () => {
     const holds = (notice: Notice) => {
       const body = bodyOf(format, notice);
       for (const text of stringsIn(body)) doesNotMatch(text, UNPRINTABLE);
       RECEIVERS[format](body);
     };
-    fc.assert(fc.property(notices, holds), { seed: 1, numRuns: 150 });
+    await fc.assert(fc.property(notices, holds), { seed: 1, numRuns: 150 });
   });
 
   test(`${format}: other scripts, emoji and unit names are unchanged`, () => {

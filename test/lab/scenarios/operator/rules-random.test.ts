@@ -126,7 +126,7 @@ function hasOneOrder(config: Config): boolean {
 
 const numRuns = Number(process.env.RULES_SEEDS ?? 200);
 
-test('under any rules groups that are kept apart never share a node, all settle, and none waits in vain', () => {
+test('under any rules groups that are kept apart never share a node, all settle, and none waits in vain', async () => {
   const holds = fc.property(documents, actions, (text, steps) => {
     const read = parseDocument(text);
     ok(read.ok);
@@ -152,10 +152,10 @@ test('under any rules groups that are kept apart never share a node, all settle,
     settle(cluster);
     assertNobodyWaitsInVain(cluster);
   });
-  fc.assert(holds, { seed: 21, numRuns });
+  await fc.assert(holds, { seed: 21, numRuns });
 });
 
-test('a cold start gives the same placement in whatever order the nodes report', () => {
+test('a cold start gives the same placement in whatever order the nodes report', async () => {
   const holds = fc.property(documents, (text) => {
     const read = parseDocument(text);
     ok(read.ok);
@@ -168,5 +168,5 @@ test('a cold start gives the same placement in whatever order the nodes report',
     });
     deepEqual(one, other);
   });
-  fc.assert(holds, { seed: 21, numRuns: numRuns / 2 });
+  await fc.assert(holds, { seed: 21, numRuns: numRuns / 2 });
 });
