@@ -4,6 +4,7 @@ import { statusOf } from '../../../worker/decide/cluster-status.ts';
 import { decide } from '../../../worker/decide/index.ts';
 import { coveredElsewhere } from '../../../worker/decide/leases/exclusive-keys.ts';
 import { unfencedNodes } from '../../../worker/decide/leases/power-off.ts';
+import { earlierOwnersOf } from '../../../worker/decide/leases/voters.ts';
 import { allGroups } from '../../../worker/decide/model/records.ts';
 import { waitReasons } from '../../../worker/decide/status/group-state.ts';
 import type { Host } from '../host.ts';
@@ -52,6 +53,9 @@ export function missedFencing(rack: Rack, status: Status): string | undefined {
     for (const [name, { state: shown, reason, paused }] of Object.entries(status.groups)) {
       const group = confirmed.durable.groups[name];
       if (group === undefined || unfencedNodes(confirmed, group).length > 0) continue;
+      const lease = state.durable.groups[name]?.lease ?? null;
+      const owners = lease === null || lease.released ? [] : [lease, ...earlierOwnersOf(lease)];
+      if (owners.some(({ owner, incarnation }) => owner === node && !rack.referee.coverable.has(incarnation))) continue;
       const couldStart = groups[name]?.candidates.some(({ eligible }) => eligible) === true;
       if (shown === 'waiting' && paused === undefined && couldStart && waitReasons(confirmed, name, now).length === 0)
         return `${name} needs \`confirm-dead ${node}\` despite a healthy, verified device (${blocker}): ${reason}`;

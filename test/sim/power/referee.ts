@@ -54,6 +54,8 @@ interface HeldOrder {
 }
 
 export class PowerReferee {
+  /** The incarnations that have reported while the coordinator knew of a device for their node. A proof covers no other. */
+  readonly coverable = new Set<string>();
   readonly #rack: Rack;
   readonly #incarnations = new Map<string, Boot>();
   /** By node and report id. */
@@ -183,6 +185,8 @@ export class PowerReferee {
     if (event.type === 'late') this.#lateAt = this.#world.now;
     for (const { name, power } of Object.values(before.durable.nodes))
       if (isOpen(power?.order)) this.#openAt.set(name, this.#world.now);
+    for (const [node, { incarnation }] of Object.entries(state.volatile.nodes))
+      if (state.durable.nodes[node]?.power !== undefined) this.coverable.add(incarnation);
     if (event.type === 'node-fence') this.#operatorOrders.add(event.operation);
     if (event.type === 'report') this.#arrived(before, event.report, verdicts?.problem === undefined, now);
     for (const effect of effects) {
