@@ -237,6 +237,13 @@ test('only node-agent/system and the guard’s client start processes', () => {
   deepEqual(outside.sort(), ['cli/machine/foreground.ts', 'cli/machine/serve.ts', 'node-agent/guard/client.ts']);
 });
 
+test('the agent combines signals with anySignal alone, which loses no abort', () => {
+  const combining = ['node-agent', 'cli', 'importer']
+    .flatMap(sources)
+    .filter((file) => !helpsTests(file) && /AbortSignal\.any\(/.test(readFileSync(join(root, file), 'utf8')));
+  deepEqual(combining, ['node-agent/system/timers.ts']);
+});
+
 test('the lease keeper, the runner and the decisions have no clock, no I/O and no chance of their own', () => {
   const pure = [
     ...sources('worker/decide'),

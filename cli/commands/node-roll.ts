@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
+import { anySignal } from '../../node-agent/system/index.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import type { AcquireSlot, SlotView } from '../../schemas/api/slot.ts';
 import { ROLL_RESUME_MS } from '../../schemas/limits.ts';
@@ -137,7 +138,7 @@ async function runCommand(setting: Setting, slot: SlotClient, id: string, work: 
   io.note(`${slot.node}: running ${commandText(command)}`);
   const ended = new AbortController();
   const [code] = await Promise.all([
-    runInForeground(setting, command, AbortSignal.any([io.interrupted, ended.signal])).finally(() => ended.abort()),
+    runInForeground(setting, command, anySignal([io.interrupted, ended.signal])).finally(() => ended.abort()),
     attend(slot, ended, isSshToNode(work.command)),
   ]).catch(async (error: unknown) => {
     await slot.abandon(id, 'cancelled');

@@ -1,7 +1,7 @@
 /** Probes, starts, repairs and stops the resources of one group. Actions on one resource never overlap. */
 import type { GuardClient } from '../guard/index.ts';
 import type { Outcome, Probe, Resource } from '../resources/index.ts';
-import { aborted, type Clock, type Log, textOf } from '../system/index.ts';
+import { aborted, anySignal, type Clock, type Log, textOf } from '../system/index.ts';
 import { GroupHoldings } from './holdings.ts';
 import { isLeftFailed } from './runner/report.ts';
 import type { RunEffect, RunEvent, RunState } from './runner/runner.ts';
@@ -159,7 +159,7 @@ export class Actions {
 
   /** The timeout is infinite for an action that is bounded elsewhere. */
   #limited(signal: AbortSignal, timeoutMs: number): AbortSignal {
-    return Number.isFinite(timeoutMs) ? AbortSignal.any([signal, this.#options.clock.limit(timeoutMs)]) : signal;
+    return Number.isFinite(timeoutMs) ? anySignal([signal, this.#options.clock.limit(timeoutMs)]) : signal;
   }
 
   /** Probes a resource while the group is down here. Any other action on the resource aborts the probe. */

@@ -18,7 +18,7 @@ import type { PreflightRequest, PreflightResult } from '../../schemas/wire/tasks
 import type { ProbeResult } from '../conditions/index.ts';
 import { allowCommand, type Policy } from '../policy/index.ts';
 import type { Alternatives, Created, StartBlocker } from '../resources/index.ts';
-import { aborted, findDevice, textOf } from '../system/index.ts';
+import { aborted, anySignal, findDevice, textOf } from '../system/index.ts';
 import { whyNeedForbidden } from './needs.ts';
 
 type Refused = PreflightResult['refusals'][number];
@@ -213,7 +213,7 @@ export class Preflights {
     this.#begun?.end.abort();
     const begun = { id: request.id, end: new AbortController() };
     this.#begun = begun;
-    this.#preflight(request, AbortSignal.any([begun.end.signal, AbortSignal.timeout(PREFLIGHT_MS)])).then(
+    this.#preflight(request, anySignal([begun.end.signal, AbortSignal.timeout(PREFLIGHT_MS)])).then(
       (result) => {
         if (this.#begun !== begun) return;
         this.#result = result;

@@ -88,7 +88,7 @@ export type { AddressRouting, RoutingEntry } from './routing.ts';
 export { isMainProcess, journalReads, notifyServiceManager } from './service-manager.ts';
 export { SCRIPT_ENVIRONMENT } from './shell.ts';
 export { controlGroupOf, type Supervision, Systemd } from './systemd.ts';
-export { aborted, type Clock, pause, systemClock, type Timer } from './timers.ts';
+export { aborted, anySignal, type Clock, pause, systemClock, type Timer } from './timers.ts';
 export { agentFor, handshakeWith, PIN_MISMATCH, withSystemAuthorities } from './tls-trust.ts';
 export type { Activity, UnitOrigin, UnitState } from './unit-state.ts';
 export { isValidityError, unreachableBecause } from './unreachable.ts';

@@ -1,11 +1,10 @@
-/** Every time-out of a resource operation relies on these properties of `AbortSignal.any`, which some releases of Node lack. */
 import { equal } from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { until } from './testing/system.ts';
-import { systemClock } from './timers.ts';
+import { anySignal, systemClock } from './timers.ts';
 
 setFlagsFromString('--expose-gc');
 const gc = runInNewContext('gc');
@@ -19,7 +18,7 @@ async function collectGarbage() {
 test('a combined signal keeps the abort of a source that nothing else refers to', async () => {
   const abortedOnce = () => {
     const source = new AbortController();
-    const combined = AbortSignal.any([AbortSignal.any([source.signal]), new AbortController().signal]);
+    const combined = anySignal([anySignal([source.signal]), new AbortController().signal]);
     source.abort('called off');
     return combined;
   };
@@ -29,17 +28,24 @@ test('a combined signal keeps the abort of a source that nothing else refers to'
 });
 
 test('a combined signal keeps a time-out that expired while it had no listener', async () => {
-  const combined = AbortSignal.any([new AbortController().signal, systemClock.limit(1)]);
+  const combined = anySignal([new AbortController().signal, systemClock.limit(1)]);
   const later = systemClock.limit(2);
   await until('a later time-out has expired', () => later.aborted);
   await collectGarbage();
   equal(combined.aborted, true);
 });
 
+test('a combined signal keeps its time-out when another that was combined from it has aborted', async () => {
+  const inner = anySignal([new AbortController().signal, systemClock.limit(200)]);
+  anySignal([inner, AbortSignal.abort()]);
+  await collectGarbage();
+  await until('the time-out has expired', () => inner.aborted);
+});
+
 test('a combined signal that was the source of another is collected', async () => {
   const nested = () => {
-    const inner = AbortSignal.any([new AbortController().signal, systemClock.limit(1)]);
-    AbortSignal.any([inner, new AbortController().signal]);
+    const inner = anySignal([new AbortController().signal, systemClock.limit(1)]);
+    anySignal([inner, new AbortController().signal]);
     return new WeakRef(inner);
   };
   const inner = nested();

@@ -10,6 +10,20 @@ export function aborted(signal: AbortSignal): Promise<undefined> {
   });
 }
 
+const sourcesOf = new WeakMap<AbortSignal, readonly AbortSignal[]>();
+
+/**
+ * As `AbortSignal.any`, which can lose a time-out to the garbage collector: a nested signal loses its own once another that
+ * was combined from it has aborted. Here the sources live as long as the combined signal, so one with a listener has to abort in the end.
+ */
+export function anySignal(sources: readonly AbortSignal[]): AbortSignal {
+  // Node would retain a nested signal until its time-out
+  const leaves = sources.flatMap((source) => sourcesOf.get(source) ?? source);
+  const combined = AbortSignal.any(leaves);
+  sourcesOf.set(combined, leaves);
+  return combined;
+}
+
 /** Sleeps for this long, or until the signal aborts. */
 export async function pause(ms: number, signal: AbortSignal): Promise<void> {
   await sleep(ms, undefined, { signal }).catch(() => undefined);

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { REPLICA_CONNECT_MS } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
-import { type GroupCgroup, noCgroups, pause, type RunResult } from '../../system/index.ts';
+import { anySignal, type GroupCgroup, noCgroups, pause, type RunResult } from '../../system/index.ts';
 import type { Holding, Outcome, Probe, ReplicaFacts, ReplicaMonitor, Resource, ResourceContext } from '../resource.ts';
 import { BaseResource, fail, failedProbe, type ProbeOptions } from '../resource.ts';
 import { type CommandLimits, Drbd, explainDrbdError, unfenced } from './command.ts';
@@ -106,7 +106,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   }
 
   protected async runStart(signal: AbortSignal): Promise<Outcome> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(this.times.startMs)]);
+    const bounded = anySignal([signal, AbortSignal.timeout(this.times.startMs)]);
     this.#promoting = true;
     try {
       return await this.#start(bounded);
@@ -187,7 +187,7 @@ export class DrbdResource extends BaseResource<DeclarationOf<'drbd'>> implements
   }
 
   protected async runStop(signal: AbortSignal): Promise<Outcome> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(this.times.stopMs)]);
+    const bounded = anySignal([signal, AbortSignal.timeout(this.times.stopMs)]);
     try {
       return await this.#demote(() => this.#adm(['secondary', this.#name], bounded), bounded);
     } finally {

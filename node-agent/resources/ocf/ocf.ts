@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclarationOf } from '../../../schemas/resources/index.ts';
 import { nearest } from '../../../schemas/spelling.ts';
-import { aborted, type Cgroup, type GroupCgroup, noCgroups, textOf } from '../../system/index.ts';
+import { aborted, anySignal, type Cgroup, type GroupCgroup, noCgroups, textOf } from '../../system/index.ts';
 import {
   BaseResource,
   fail,
@@ -247,7 +247,7 @@ export class OcfResource extends BaseResource<DeclarationOf<'ocf'>> implements R
     if (!empty) return fail(`${this.#cgroup.processNames().join(', ')} does not end after SIGKILL`);
     await release?.(); // mutant: gone/unwatched
     const onlyCleansUp = this.#footprint === 'processes';
-    const limit = onlyCleansUp ? AbortSignal.any([signal, AbortSignal.timeout(FORCED_CLEANUP_MS)]) : signal;
+    const limit = onlyCleansUp ? anySignal([signal, AbortSignal.timeout(FORCED_CLEANUP_MS)]) : signal;
     const stopped = await this.#stopOnce(limit);
     if (stopped === undefined && !onlyCleansUp) return UNFINISHED;
     const left = await this.#leftAfterStop(signal);

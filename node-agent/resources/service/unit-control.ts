@@ -2,7 +2,7 @@
 
 import { OPERATION_TIMES } from '../../../schemas/limits.ts';
 import type { DeclaredTimes } from '../../../schemas/resources/index.ts';
-import { type Activity, aborted, type Cgroup, type Systemd, type UnitState } from '../../system/index.ts';
+import { type Activity, aborted, anySignal, type Cgroup, type Systemd, type UnitState } from '../../system/index.ts';
 import { AGENT_UNIT } from './drop-in.ts';
 import { isDown, isEndingByItself, isUp } from './state.ts';
 
@@ -117,7 +117,7 @@ export async function withJobTimeout<T>(
   const timer = setInterval(() => void poll().then(check, () => undefined), Math.min(POLL_MS, queuedMs));
   const limits = declaredMs === undefined ? [] : [AbortSignal.timeout(declaredMs)];
   try {
-    return await action(AbortSignal.any([cancelled, expiry.signal, ...limits]));
+    return await action(anySignal([cancelled, expiry.signal, ...limits]));
   } finally {
     clearInterval(timer);
     // releases the listeners that the action left on its signal

@@ -4,7 +4,7 @@
  */
 import { formatDuration } from '../../../schemas/duration.ts';
 import { type DeclarationOf, kindOf } from '../../../schemas/resources/index.ts';
-import { aborted, type Log, textOf, tolerating } from '../../system/index.ts';
+import { aborted, anySignal, type Log, textOf, tolerating } from '../../system/index.ts';
 import type {
   HoldAgain,
   Holding,
@@ -105,7 +105,7 @@ export class WorkloadResource implements Resource {
   }
 
   #limited(signal: AbortSignal, ms: number): AbortSignal {
-    return AbortSignal.any([signal, this.#machine.clock.limit(ms)]);
+    return anySignal([signal, this.#machine.clock.limit(ms)]);
   }
 
   /** Leaves half of the monitor timeout for the case that the runtime does not answer. */

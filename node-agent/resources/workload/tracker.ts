@@ -3,7 +3,7 @@
  * says whether they have processes. The cgroups are recorded, so that a workload can be probed and killed while its
  * runtime hangs, also by the next agent.
  */
-import { type Log, textOf } from '../../system/index.ts';
+import { anySignal, type Log, textOf } from '../../system/index.ts';
 import type { WorkloadMachine, WorkloadRecord } from './machine.ts';
 import type { Observed } from './verdict.ts';
 import { type Instance, isActive, UnansweredError, type Workload } from './workload.ts';
@@ -105,7 +105,7 @@ export class Tracker {
     let instances = await this.observe(signal);
     const lags = () => instances.some((one) => isActive(one) && !one.runs);
     if (!lags()) return instances;
-    const limit = AbortSignal.any([signal, clock.limit(LAG_MS)]);
+    const limit = anySignal([signal, clock.limit(LAG_MS)]);
     while (lags() && !limit.aborted) {
       await clock.sleep(LAG_POLL_MS);
       instances = await this.observe(limit).catch(() => instances);

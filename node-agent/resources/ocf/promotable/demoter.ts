@@ -8,6 +8,7 @@ import {
 } from '../../../../schemas/limits.ts';
 import type { Demotion } from '../../../../schemas/wire/replication.ts';
 import type { RoleReport } from '../../../../schemas/wire/roles.ts';
+import { anySignal } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome } from '../../resource.ts';
 import { listsOf } from './notices.ts';
 import type { InstanceRecord } from './store.ts';
@@ -93,7 +94,7 @@ export class Demoter {
     const { node, memory, notifier, clock, agent, instances, runner } = this.#parts;
     const { id, withPlannedDemote, driver } = agent();
     const notice = { instances: instances(), changes: { demote: [node] } };
-    const inTime = AbortSignal.any([signal, clock.limit(timeoutMs)]);
+    const inTime = anySignal([signal, clock.limit(timeoutMs)]);
     await notifier.notify({ type: 'pre', operation: 'demote', ...notice }, inTime);
     const { hadProcesses } = memory.now;
     // some agents stop the server for a moment
@@ -120,7 +121,7 @@ export class Demoter {
   /** pgsqlms has started the instance as a standby, which has to replay its log first. */
   async #finalPosition(signal: AbortSignal): Promise<Pick<Demotion, 'position'>> {
     const { prober, clock } = this.#parts;
-    const limit = AbortSignal.any([signal, clock.limit(REPLICATION_PROBE_TIMEOUT_MS)]);
+    const limit = anySignal([signal, clock.limit(REPLICATION_PROBE_TIMEOUT_MS)]);
     await prober.probe();
     while (prober.reading.condition?.kind === 'recovering' && !limit.aborted) {
       await clock.sleep(REPLICATION_WATCH_MS);
@@ -136,6 +137,6 @@ export class Demoter {
     const { memory, clock } = this.#parts;
     const isOver = ({ view }: InstanceRecord) =>
       view?.replication === undefined || view.replication.catchUp === 'done' || view.replication.detach === true;
-    await memory.until(isOver, AbortSignal.any([signal, clock.limit(isPlanned ? CATCH_UP_MS : FAILURE_CATCH_UP_MS)]));
+    await memory.until(isOver, anySignal([signal, clock.limit(isPlanned ? CATCH_UP_MS : FAILURE_CATCH_UP_MS)]));
   }
 }

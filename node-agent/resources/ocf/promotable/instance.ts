@@ -9,7 +9,7 @@ import {
   type RoleView,
   scoreName,
 } from '../../../../schemas/wire/roles.ts';
-import { aborted, type Cgroup, textOf } from '../../../system/index.ts';
+import { aborted, anySignal, type Cgroup, textOf } from '../../../system/index.ts';
 import { fail, type Outcome, type Probe } from '../../resource.ts';
 import { Actions } from './actions.ts';
 import { Attributes } from './attributes.ts';
@@ -219,7 +219,7 @@ export class Instance {
   async mayBePromoted(signal: AbortSignal, ms: number): Promise<boolean> {
     const isAllowed = ({ pending, view }: InstanceRecord) =>
       allowsPromotion(this.score) && (pending.length === 0 || isAnotherPromoted(view, this.#parts.node));
-    return this.#parts.memory.until(isAllowed, AbortSignal.any([signal, this.#parts.clock.limit(ms)]));
+    return this.#parts.memory.until(isAllowed, anySignal([signal, this.#parts.clock.limit(ms)]));
   }
 
   /** @param lease the cgroup that the guard kills; absent: every instance may be promoted. */

@@ -4,7 +4,7 @@
  * all running instances were notified, because OCF agents compare their data then.
  */
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
-import { type Cgroup, textOf } from '../../../system/index.ts';
+import { anySignal, type Cgroup, textOf } from '../../../system/index.ts';
 import type { InstanceDeps } from './deps.ts';
 import { beforePromotion, type Notice, noticesBetween, variablesOf, withPromotionDue } from './notices.ts';
 import type { InstanceRecord } from './store.ts';
@@ -111,7 +111,7 @@ export class Notifier {
             cgroup: place,
             timeoutMs,
             environment,
-            signal: AbortSignal.any([signal, killed]),
+            signal: anySignal([signal, killed]),
           });
         return cgroup === undefined ? group.operate(act) : act(cgroup);
       },

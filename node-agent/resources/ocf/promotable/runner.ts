@@ -1,7 +1,7 @@
 /** Runs OCF actions on an instance, in the caller's queue slot, and keeps the result of the last monitor. */
 
 import type { Role } from '../../../../schemas/wire/roles.ts';
-import type { Cgroup } from '../../../system/index.ts';
+import { anySignal, type Cgroup } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome, type Probe } from '../../resource.ts';
 import type { Action, ActionResult } from '../action.ts';
 import { monitorResult } from '../codes.ts';
@@ -197,7 +197,7 @@ function run({ agent, memory, actions }: Subject, isProbe: boolean, waitMs: numb
   const intervalMs = isProbe ? 0 : monitorIntervalMs;
   const act = (killed: AbortSignal) =>
     group.operate((cgroup) =>
-      ocf.act({ action: 'monitor', cgroup, timeoutMs, intervalMs, signal: AbortSignal.any([signal, killed]) }),
+      ocf.act({ action: 'monitor', cgroup, timeoutMs, intervalMs, signal: anySignal([signal, killed]) }),
     );
   const isRoleUnknown = all && memory.now.role === 'stopped';
   return actions.runInterruptible(isRoleUnknown ? [] : ['unanswered', 'refused'], !isProbe, act, waitMs);

@@ -5,6 +5,7 @@
 
 import { namesText } from '../../../../schemas/phrases.ts';
 import { allowsPromotion, type RoleView, scoreName } from '../../../../schemas/wire/roles.ts';
+import { anySignal } from '../../../system/index.ts';
 import type { Outcome } from '../../resource.ts';
 import type { Agent } from './agent.ts';
 import type { InstanceDeps } from './deps.ts';
@@ -31,7 +32,7 @@ export async function awaitStart(
   onWait: (wait: Wait | undefined) => void,
 ): Promise<boolean> {
   const hasView = ({ view }: InstanceRecord) => view !== null;
-  if (!(await memory.until(hasView, AbortSignal.any([signal, clock.limit(FIRST_VIEW_MS)]))) && !signal.aborted) {
+  if (!(await memory.until(hasView, anySignal([signal, clock.limit(FIRST_VIEW_MS)]))) && !signal.aborted) {
     if (stored !== null) memory.change({ view: { ...stored, session: memory.now.session } });
     else onWait({ progress: 'waits until the coordinator has reported the other instances', isHeld: false });
   }
@@ -72,7 +73,7 @@ async function whileTrue(
 ): Promise<Outcome | undefined> {
   const ended = new AbortController();
   const unwatch = memory.watch(() => holds(memory.now) || ended.abort());
-  const outcome = await action(AbortSignal.any([signal, ended.signal])).finally(unwatch);
+  const outcome = await action(anySignal([signal, ended.signal])).finally(unwatch);
   return !outcome.ok && ended.signal.aborted && !signal.aborted ? undefined : outcome;
 }
 

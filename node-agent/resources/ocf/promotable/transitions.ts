@@ -1,5 +1,6 @@
 /** The start, promotion and stop of an instance. Each runs in its caller's queue slot. For demotion see demoter.ts. */
 import type { InstanceRole } from '../../../../schemas/wire/roles.ts';
+import { anySignal } from '../../../system/index.ts';
 import { fail, failedProbe, type Outcome } from '../../resource.ts';
 import { startOutcome } from '../codes.ts';
 import type { InstanceDeps } from './deps.ts';
@@ -50,7 +51,7 @@ export async function start(
 /** Makes it the only primary, under a lease. */
 export async function promoteAlone(parts: Parts, signal: AbortSignal): Promise<Outcome> {
   const { memory, durable, notifier, clock, agent } = parts;
-  const problem = await notifier.announcePromotion(AbortSignal.any([signal, clock.limit(agent().promoteMs)]));
+  const problem = await notifier.announcePromotion(anySignal([signal, clock.limit(agent().promoteMs)]));
   if (problem !== undefined) return fail(problem, 'hard');
   memory.change({ wasPromoted: true, demotion: null });
   await durable.save(memory.now);
