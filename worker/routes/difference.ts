@@ -1,3 +1,4 @@
+// Version 9: version 10 steps through a MessageChannel, during which workerd serves no other request for up to 0.1 s.
 import { createTwoFilesPatch } from 'diff';
 
 /** Computing a diff slows down with the number of changes, so none is shown beyond `maxEditLength` lines. */
