@@ -34,7 +34,8 @@ export function emptyProgram(io: Io): CliCommand {
       writeErr: (text) => io.note(text.trimEnd()),
       outputError(text, write) {
         // `usage` adds similar commands
-        if (!text.startsWith(UNKNOWN_COMMAND)) write(redactSecrets(text).replace(/^error: /, 'Error: '));
+        if (!text.startsWith(UNKNOWN_COMMAND))
+          write(redactSecrets(withoutArguments(text)).replace(/^error: /, 'Error: '));
       },
     })
     .showSuggestionAfterError()
@@ -86,6 +87,11 @@ function helpOfDefault(program: Command, words: readonly string[]): readonly str
   return [...commandPath(command).slice(1), '--help'];
 }
 
+/** Commander lists all arguments if there are too many, and one may be a secret of any form. */
+function withoutArguments(message: string): string {
+  return message.replace(/^(error: too many arguments.*? but got \d+): .*\./s, '$1.');
+}
+
 /** Completes commander's message on standard error. @returns undefined if help or the version was requested. */
 function usage(error: CommanderError, program: Command, args: readonly string[], io: Io): CliError | undefined {
   if (error.code === 'commander.helpDisplayed' || error.code === 'commander.version') return undefined;
@@ -108,5 +114,5 @@ function usage(error: CommanderError, program: Command, args: readonly string[],
     if (meant !== undefined) io.note(`(Did you mean ${meant}?)`);
   }
   io.note(`Next: ${next}`);
-  return new CliError(EXIT.usage, error.message.replace(/^error: /, ''), { next });
+  return new CliError(EXIT.usage, withoutArguments(error.message).replace(/^error: /, ''), { next });
 }

@@ -88,6 +88,15 @@ test('a JSON error does not repeat a misplaced secret', async () => {
     doesNotMatch(JSON.stringify(await json(line)), new RegExp(secret.slice(-20)));
 });
 
+test('an error does not repeat excess arguments', async () => {
+  const { exit, out, err } = await ran(['webhook', 'create', 'chat', 'https://hooks.example.org/s3cret', '--json']);
+  equal(exit, 64);
+  for (const text of [out, err]) {
+    match(text, /too many arguments.* but got 2\./);
+    doesNotMatch(text, /s3cret/);
+  }
+});
+
 test('creating and deleting a cluster can be repeated, and only unjoined nodes get new tokens', async () => {
   await twice('cluster create other --if-not-exists');
   await twice('cluster delete other --confirm other --if-exists');
