@@ -168,9 +168,9 @@ export function richReason(reason: Reason, about: About): RichText {
         ? rich`was not a voter at the owner’s last report, nor was any machine that is here now: \`holdfast confirm-dead\` of the owner, if the machine that ran the group is off, frees it`
         : rich`was not a voter at the owner’s last report (${reason.voters.join(', ')}), so only these may take over: \`holdfast confirm-dead\` of the owner, if it is off or has rebooted, frees the group; so does a document with one of them in \`on\`, which takes it first`;
     case 'promised':
-      return `has promised ${reason.owner}, which still runs the group, not to take over epoch ${reason.epoch}; it takes over when the owner stops asking`;
+      return `has promised ${reason.owner} not to take over epoch ${reason.epoch}; it takes over when the owner stops asking`;
     case 'lives-on-promises':
-      return `${reason.owner} runs the group, without contact to the coordinator, on the promise of ${reason.voters.join(', ')}`;
+      return `${reason.owner} may still run the group, without contact to the coordinator, on the promise of ${reason.voters.join(', ')}`;
     case 'copy-unknown':
       return `has not reported the state of ${reason.resource} yet`;
     case 'copy-unfit':

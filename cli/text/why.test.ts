@@ -205,7 +205,7 @@ it('why --on shows the remedy for a node that is bound by a promise', () => {
   };
   const text = whyText(promising, 'bob', plain);
   assert.match(text, /^db is degraded on alice, epoch 41\n {2}because alice does not reach the coordinator/);
-  assert.match(text, /bob {3}yes, next {2}has promised alice, which still runs the group, not to take over epoch 41/);
+  assert.match(text, /bob {3}yes, next {2}has promised alice not to take over epoch 41/);
   assert.match(text, /For bob to be chosen:\n {2}alice has to stop asking for its promise/);
 });
 

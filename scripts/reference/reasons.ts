@@ -26,7 +26,7 @@ const RULES: Readonly<Record<Reason['rule'], string>> = {
   'manual-failover': 'The group has `failover: manual`. Run `holdfast move GROUP --to NODE`.',
   'not-voter':
     'Only voters may take over until the owner reports or is [confirmed dead](../operate.md#confirm-a-node-dead).',
-  promised: 'The node has promised the owner not to take over.',
+  promised: 'A voter has promised the owner not to take over. If this persists, the owner is still running.',
   'lives-on-promises': 'The owner runs the group on promises. Repair its connection to the coordinator.',
   'copy-unknown': 'The node has not reported its DRBD state. If this persists, run `holdfast doctor` there.',
   'copy-unfit': "The node's DRBD replica is not UpToDate. Run `drbdadm status` there.",

@@ -24,7 +24,7 @@ import { restoredUntil } from '../leases/history.ts';
 import { leaseAvailability, timingOf } from '../leases/lease.ts';
 import { startBlocker } from '../leases/maintenance.ts';
 import { abstentionDelayMs } from '../leases/outage-windows.ts';
-import { promisingNodes } from '../leases/voters.ts';
+import { isKeptByPromises } from '../leases/voters.ts';
 import type { CoordinatorEvent, Effect, Outcome, Verdicts } from '../model/events.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { powerOf } from '../power/devices.ts';
@@ -104,7 +104,7 @@ export class Forecast {
     for (const group of Object.values(original.durable.groups)) {
       const { name, lease } = group;
       if (lease === null) continue;
-      if (!names.includes(lease.owner) && promisingNodes(original, group, now).length > 0)
+      if (!names.includes(lease.owner) && isKeptByPromises(original, group, now))
         this.#isolatedOwners.set(name, lease.owner);
       if (lease.released) continue;
       const { survives, settling } = outageOf(original, group, now);

@@ -6,6 +6,7 @@ import { statusOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
 import { withGroup, withLease } from '../model/records.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
+import { simulate } from '../testing/forecast.ts';
 import { baseAfter, earlierOwnerNames, eligibleVoters } from './voters.ts';
 
 const { renewMs, leaseMs } = LEASE_PROFILES.default;
@@ -309,6 +310,7 @@ describe('a group whose owner runs on promises', () => {
     const { state, reasonCode, reason, owner } = statusOf(cluster.state, cluster.now).groups.db;
     deepEqual([state, reasonCode, owner], ['waiting', 'promised', null]);
     match(reason, /^alice is declared dead; the promise of bob to it must expire/);
+    equal(simulate(cluster, {}).groups.db.how, 'starts');
     deepEqual(cluster.claim('carol').grants, []);
     cluster.report('bob');
     equal(cluster.claim('bob').grants[0]?.epoch, 2);

@@ -227,7 +227,12 @@ export function voterTimes(state: ClusterState, now: number): number[] {
   return since.map((at) => at + timeoutMs).filter((at) => at > now);
 }
 
-/** Nodes that report a promise to the group's owner. Unless it is proven dead, it keeps running the group without the coordinator. */
+/** True if the owner keeps running the group on promises. A promise can outlast the proof of the owner's death. */
+export function isKeptByPromises(state: ClusterState, group: GroupRecord, now: number): boolean {
+  return group.lease?.provenDeadAt === null && promisingNodes(state, group, now).length > 0;
+}
+
+/** Nodes that report a promise to the group's owner, which then may run the group without the coordinator. */
 export function promisingNodes(state: ClusterState, { name, lease }: GroupRecord, now: number): string[] {
   if (lease === null || lease.released) return [];
   return Object.entries(state.volatile.nodes).flatMap(([node, { promised }]) => {

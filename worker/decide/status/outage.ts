@@ -9,7 +9,7 @@ import { hasOwnerRestarted, isGone, isSilent, liveNode, lostSince, ownerReports 
 import { frozenUntil } from '../leases/maintenance.ts';
 import { voterTimeoutMs } from '../leases/outage-windows.ts';
 import { isAbandoned } from '../leases/paused.ts';
-import { eligibleVoters, hasCurrentPeers, promisingNodes } from '../leases/voters.ts';
+import { eligibleVoters, hasCurrentPeers, isKeptByPromises, promisingNodes } from '../leases/voters.ts';
 import { conditionsOf, isRefusedBy } from '../model/conditions.ts';
 import { nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
@@ -18,10 +18,7 @@ import { type OutageCause, outageCause } from './reason-codes.ts';
 
 /** The node that holds the lease, or keeps running the group on promises without reaching the coordinator. */
 export function ownerOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
-  const { lease } = group;
-  // a promise outlasts the proof of its owner's death
-  const runsOnPromises = lease?.provenDeadAt === null && promisingNodes(state, group, now).length > 0;
-  return currentOwner(state, group, now) ?? (runsOnPromises ? lease.owner : undefined);
+  return currentOwner(state, group, now) ?? (isKeptByPromises(state, group, now) ? group.lease?.owner : undefined);
 }
 
 /** True if a silent owner may keep running the group on promises. */
