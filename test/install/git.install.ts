@@ -39,7 +39,10 @@ test('npm install git+file:// in a project', async () => {
   await world.publish(await lockedTarballs());
   await mustRun(['cp', '-a', sourceDir, await world.lab.host('alice').path('/srv/holdfast')]);
   await world.type('alice', 'apt-get update; apt-get install -y ca-certificates git gcc libc6-dev');
-  await world.type('alice', 'mkdir project; cd project; npm init -y; npm install git+file:///srv/holdfast');
+  await world.type(
+    'alice',
+    'mkdir project; cd project; npm init -y; npm install --allow-git=root git+file:///srv/holdfast',
+  );
   equal(await world.type('alice', 'cd project; npx holdfast --version'), manifest.version);
   await world.serveOnce('alice', 'project/node_modules/.bin/holdfast');
 });
