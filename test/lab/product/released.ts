@@ -23,15 +23,18 @@ export function releaseUnavailable({ commit }: Release = FIRST_RELEASE): string 
 /** Unpacks the release's source, with the current node_modules. @returns the directory. */
 export async function releasedSource({ commit }: Release = FIRST_RELEASE): Promise<string> {
   const source = join(cacheDir, `source-${commit}`);
-  return await once(commit, source, source, () => Promise.resolve());
+  return await once(commit, source, source, (building) =>
+    symlink(join(repoRoot, 'node_modules'), join(building, 'node_modules')),
+  );
 }
 
-/** Builds the release once. @returns its `holdfast`; guard and coordinator are beside it. */
+/** Builds the release once, with the Node, workerd and libraries of its own lock file. @returns its `holdfast`; guard and coordinator are beside it. */
 export async function releasedBinary({ commit }: Release = FIRST_RELEASE): Promise<string> {
   const built = join(cacheDir, `release-${commit}`);
-  return await once(commit, join(built, 'dist/holdfast'), built, (building) =>
-    mustRun([process.execPath, 'scripts/build.ts'], { cwd: building }),
-  );
+  return await once(commit, join(built, 'dist/holdfast'), built, async (cwd) => {
+    await mustRun(['npm', 'ci', '--include=dev', '--no-audit', '--no-fund'], { cwd });
+    await mustRun([join(cwd, 'node_modules/node/bin/node'), 'scripts/build.ts'], { cwd });
+  });
 }
 
 /** @param finish runs in the source directory before its final rename. @returns `wanted`, once it exists. */
@@ -54,8 +57,6 @@ async function once(
     await rm(building, { recursive: true, force: true });
     await mkdir(building);
     await mustRun(['sh', '-c', `git archive ${commit} | tar x -C "$1"`, 'sh', building], { cwd: repoRoot });
-    // the release has the same dependencies as the current tree
-    await symlink(join(repoRoot, 'node_modules'), join(building, 'node_modules'));
     await finish(building);
     await rename(building, directory);
     return wanted;
