@@ -1,9 +1,11 @@
 /** `node reboot` and `node slot`: work on one node under the maintenance slot. */
+
 import { existsSync } from 'node:fs';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
 import { DEFAULT_TASK, REBOOT_TASK } from '../../schemas/api/slot.ts';
 import { formatDuration } from '../../schemas/duration.ts';
 import { PAUSE_MAX_MS, SLOT_DEFAULT_MS } from '../../schemas/limits.ts';
+import { nameSchema } from '../../schemas/names.ts';
 import { Client } from '../client/client.ts';
 import { readerHere } from '../client/context.ts';
 import { SlotClient } from '../client/slot.ts';
@@ -46,7 +48,7 @@ async function reboot(setting: Setting, given: readonly string[], options: SlotO
   // `node reboot bob` must not drain this node
   if (given.length > 0)
     throw new CliError(EXIT.usage, 'this command takes no node: it reboots the machine on which it runs', {
-      next: `holdfast node roll --reboot --nodes ${given[0]} -- ssh {node} reboot`,
+      next: `holdfast node roll --reboot --nodes ${nameSchema.safeParse(given[0]).data ?? 'NODE'} -- ssh {node} reboot`,
     });
   const member = await readerHere(setting.stateDir);
   if (member === 'not-joined')

@@ -95,6 +95,7 @@ test('an error does not repeat excess arguments', async () => {
     match(text, /too many arguments.* but got 2\./);
     doesNotMatch(text, /s3cret/);
   }
+  match((await ran(['node', 'reboot', 'https://hooks.example.org/s3cret'])).err, /--nodes NODE /);
 });
 
 test('creating and deleting a cluster can be repeated, and only unjoined nodes get new tokens', async () => {

@@ -27,7 +27,8 @@ const RULES: Readonly<Record<Reason['rule'], string>> = {
   'not-voter':
     'Only voters may take over until the owner reports or is [confirmed dead](../operate.md#confirm-a-node-dead).',
   promised: 'A voter has promised the owner not to take over. If this persists, the owner is still running.',
-  'lives-on-promises': 'The owner runs the group on promises. Repair its connection to the coordinator.',
+  'lives-on-promises':
+    'The owner may still run the group on promises. If it is up, repair its connection to the coordinator.',
   'copy-unknown': 'The node has not reported its DRBD state. If this persists, run `holdfast doctor` there.',
   'copy-unfit': "The node's DRBD replica is not UpToDate. Run `drbdadm status` there.",
   'copy-behind': "The node's [DRBD](../recipes.md#drbd) replica may lack writes. Let it catch up.",

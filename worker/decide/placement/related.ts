@@ -118,7 +118,7 @@ export function isLocalDependency(state: ClusterState, name: string, other: stri
   return runsEverywhere(state, name) && everywhere === true && on.includes(node);
 }
 
-/** The owner, if presumed to run the group: it reports, has had no time to report, or runs on promises. */
+/** The owner, if presumed to run the group: it reports, has had no time to report, or has a promise, even if it is proven dead. */
 export function holderOf(state: ClusterState, group: GroupRecord, now: number): string | undefined {
   const { lease } = group;
   if (lease === null) return undefined;
