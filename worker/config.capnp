@@ -14,7 +14,7 @@ const config :Workerd.Config = (
     (name = "private", network = (allow = ["public", "private"], tlsOptions = (trustBrowserCas = true))),
   ],
   # By default V8 lets its young generation grow for speed, and keeps that memory (docs/internals/coordinator.md).
-  v8Flags = ["--max-semi-space-size=2"],
+  v8Flags = ["--max-semi-space-size=8"],
   sockets = [
     (name = "http", http = (), service = "coordinator"),
     # `holdfast serve --tls` ends TLS itself, and passes those connections on to this socket.
