@@ -11,7 +11,7 @@ import { releasedBinary, SECOND_RELEASE } from '../test/lab/product/released.ts'
 import { type IdleCluster, NODE_BINARY, startIdleCluster } from './lib/idle-cluster.ts';
 import { benchOptions, wanted } from './lib/options.ts';
 import { circumstances, progress, record } from './lib/record.ts';
-import { commOf, pause } from './lib/stack.ts';
+import { commOf, isAgent, pause } from './lib/stack.ts';
 import { ratio, type Summary, spread, summarize, table } from './lib/summary.ts';
 import { memoryOf, processCpuMs } from './lib/usage.ts';
 
@@ -31,9 +31,6 @@ interface Pair {
 type Clusters = Readonly<Record<keyof Pair, IdleCluster>>;
 /** Values by the name of their row. */
 type Sample = Record<string, number>;
-
-/** Node gives this name to its main thread, and thereby to the process. */
-const isAgent = (comm: string) => comm === 'MainThread';
 
 function agentPid(host: Host): number {
   const pid = host.processes().find((one) => isAgent(commOf(one)));

@@ -9,7 +9,7 @@ import { benchOptions, wanted } from './lib/options.ts';
 import { rebootWithOwnCopies } from './lib/own-copies.ts';
 import { startPacemaker } from './lib/pacemaker.ts';
 import { circumstances, progress, record } from './lib/record.ts';
-import { pause } from './lib/stack.ts';
+import { isAgent, pause } from './lib/stack.ts';
 import { figure, type Summary, spread, summarize, table } from './lib/summary.ts';
 import { cpuMs, memoryOf, type ProcessMemory } from './lib/usage.ts';
 
@@ -33,7 +33,7 @@ interface NodeUse {
 
 /** The processes counted for each stack, by name. nginx itself and the laboratory's PID 1 are not. */
 const counted = {
-  holdfast: (name: string) => name.startsWith('holdfast') || name === 'ip' || name === 'MainThread',
+  holdfast: (name: string) => name.startsWith('holdfast') || name === 'ip' || isAgent(name),
   pacemaker: (name: string) => name === 'corosync' || name.startsWith('pacemaker'),
 };
 

@@ -72,3 +72,6 @@ export function commOf(pid: number): string {
     return '';
   }
 }
+
+/** True for the command name of an agent: Node names its main thread, and thereby the process. Node 24 omits the prefix. */
+export const isAgent = (comm: string) => /^(node-)?MainThread$/.test(comm);

@@ -2,7 +2,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Host } from '../../test/lab/index.ts';
-import { commOf } from './stack.ts';
+import { commOf, isAgent } from './stack.ts';
 
 export interface ProcessMemory {
   readonly name: string;
@@ -24,8 +24,7 @@ export async function memoryOf(host: Host, count: (name: string) => boolean): Pr
     const mebibytes = (key: string) =>
       Number(new RegExp(`^${key}: +(\\d+) kB`, 'm').exec(text)?.[1] ?? Number.NaN) / 1_024;
     found.push({
-      // Node gives this name to its main thread, and thereby to the process.
-      name: name === 'MainThread' ? 'holdfast agent' : name,
+      name: isAgent(name) ? 'holdfast agent' : name,
       pid,
       pssMiB: mebibytes('Pss'),
       rssMiB: mebibytes('Rss'),

@@ -12,7 +12,7 @@ const HANDLER = avc(
   'write',
   `comm="holdfast-drbd" name="agent.sock" ${contexts('drbd_t', 'var_lib_t', 'sock_file')}`,
 );
-const EXECMEM = `comm="MainThread" ${contexts('initrc_t', 'initrc_t', 'process')}`;
+const EXECMEM = `comm="node-MainThread" ${contexts('initrc_t', 'initrc_t', 'process')}`;
 const HEALTHY = [/^ok SELinux: is enforcing/] as const;
 const LOADS_MODULE = /^semodule -X 200 -i \/m\.cil && restorecon -R \/usr\/lib\/holdfast\//;
 const programs = { directory: '/usr/lib/holdfast', type: 'bin_t', module: '/m.cil' };
@@ -70,8 +70,9 @@ for (const [domain, permission, fields, type, kind] of [
       [new RegExp(`^warning DRBD’s handler: .*denied ${domain} `), /no rules .* local module .*#drbd-on-rhel-10$/],
     ]));
 
-test('the agent is recognised by its executable or its log, because its command is MainThread', () => {
-  const syscall = 'type=SYSCALL msg=audit(200.058:200): pid=627 comm="MainThread" exe="/usr/lib/holdfast/holdfast"';
+test('the agent is recognised by its executable or its log, because its command is node-MainThread', () => {
+  const syscall =
+    'type=SYSCALL msg=audit(200.058:200): pid=627 comm="node-MainThread" exe="/usr/lib/holdfast/holdfast"';
   expectFindings(findingsOf([avc(200, 'execmem', EXECMEM), syscall]), [
     [/^warning \/usr\/lib\/holdfast\/holdfast: .*execmem/, /^ausearch .* initrc_t .*audit2allow/],
   ]);
