@@ -14,7 +14,7 @@ import { cacheDir } from '../tools/paths.ts';
 export type Debian = 12 | 13;
 
 const COMMON = [
-  ...['systemd-sysv', 'dbus', 'iproute2', 'iptables', 'procps', 'busybox-static', 'e2fsprogs'],
+  ...['systemd-sysv', 'dbus', 'iproute2', 'libatomic1', 'iptables', 'procps', 'busybox-static', 'e2fsprogs'],
   ...['docker.io', 'docker-compose', 'podman', 'crun'],
   ...['libvirt-daemon-system', 'libvirt-clients', 'qemu-system-x86', 'qemu-utils', 'systemd-container'],
 ];
