@@ -1,7 +1,7 @@
 /** The launcher of the npm package, with a shell script in place of the executable. */
 import { equal, match } from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
@@ -12,7 +12,7 @@ const STAND_IN = '#!/bin/sh\necho "$$ $# $1"\nexit 7\n';
 const json = (value: unknown) => `${JSON.stringify(value, null, 2)}\n`;
 
 /** An installation below a directory with a space in its name. */
-function installed(t: TestContext, files: Readonly<Record<string, string>>) {
+function installed(t: TestContext, files: Readonly<Record<string, string | Buffer>>) {
   const prefix = mkdtempSync(join(tmpdir(), 'holdfast npm-'));
   t.after(() => rmSync(prefix, { recursive: true }));
   const launcher = 'node_modules/holdfast/packaging/npm/holdfast';
@@ -61,4 +61,16 @@ describe('the launcher', { skip: process.platform === 'linux' ? false : 'Holdfas
       match(stderr, message);
       equal(status, 78);
     });
+
+  test('explains a missing libatomic', (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'holdfast-libatomic-'));
+    t.after(() => rmSync(directory, { recursive: true }));
+    const program = join(directory, 'program');
+    // With nodefaultlib, the loader does not search the system's directories.
+    const link = ['-Wl,--no-as-needed,-z,nodefaultlib', '-l:libatomic.so.1'];
+    execFileSync('gcc', ['-x', 'c', '-', '-o', program, ...link], { input: 'int main(void) { return 0; }' });
+    const { status, stderr } = installed(t, { 'node_modules/holdfast/dist/holdfast': readFileSync(program) });
+    match(stderr, /needs libatomic\.so\.1.*\nNext: install the package libatomic1/);
+    equal(status, 78);
+  });
 });
