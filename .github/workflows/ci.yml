@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the compatibility tests take earlier releases from the history
           persist-credentials: false
@@ -28,4 +28,4 @@ jobs:
           sudo chown -R root: .
           docker run --rm --init --privileged --cgroupns=host \
             --volume /dev:/dev --volume /var/tmp --volume "$PWD:/holdfast" --workdir /holdfast \
-            node:24-bookworm bash .ci/run
+            node:26-bookworm bash .ci/run
