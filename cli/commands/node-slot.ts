@@ -1,5 +1,4 @@
 /** `node reboot` and `node slot`: work on one node under the maintenance slot. */
-
 import { existsSync } from 'node:fs';
 import { DEFAULT_STATE_DIR } from '../../node-agent/state/index.ts';
 import { DEFAULT_TASK, REBOOT_TASK } from '../../schemas/api/slot.ts';
