@@ -1,6 +1,7 @@
 /** A whole test cluster in one call: laboratory, coordinator, joined nodes with running agents, and a document. */
 import type { Status, Why } from '../../../schemas/api/api.ts';
 import type { ClusterEvent } from '../../../schemas/events.ts';
+import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import type { Host } from '../hosts/host.ts';
 import { Lab, type LabOptions } from '../hosts/lab.ts';
 import { slowDisk } from '../hosts/slow-disk.ts';
@@ -8,6 +9,9 @@ import type { Observer, ObserverOptions } from '../observers/observer.ts';
 import { installMariadb, installNginx, installTestAgents, mariadb, nginx } from '../services/services.ts';
 import { monotonicMs, until } from '../tools/until.ts';
 import { type Front, Product } from './product.ts';
+
+/** A voter that lost the claim refuses promises (P1), so a new lease can be `settling` for two lease lengths. */
+const SETTLING_MS = 2 * LEASE_PROFILES.wan.leaseMs;
 
 export const VIP = '192.0.2.10';
 
@@ -193,7 +197,7 @@ export class Cluster {
     return last?.groups[group]?.owner ?? '';
   }
 
-  /** Waits until `count` nodes are eligible for the group, so that a fault hits a healthy cluster. */
+  /** Waits until `count` nodes are eligible for the group, so that a fault hits a healthy cluster. Settling extends the deadline. */
   async healthy(group = 'web', deadlineMs = 20_000, count = this.names.length): Promise<void> {
     let last: Why | undefined;
     const allEligible = async () => {
@@ -206,7 +210,8 @@ export class Cluster {
       return (await this.status()).groups[group]?.outage?.settling !== true;
     };
     try {
-      await until(allEligible, { deadlineMs, everyMs: this.#pollMs, what: `every node to be able to take ${group}` });
+      const what = `every node to be able to take ${group}, and settled voters`;
+      await until(allEligible, { deadlineMs: deadlineMs + SETTLING_MS, everyMs: this.#pollMs, what });
     } catch (error) {
       const ineligible = last?.candidates.filter(({ eligible }) => !eligible) ?? [];
       throw new Error(
