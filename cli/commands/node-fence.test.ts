@@ -8,6 +8,7 @@ import { ran, stubCoordinator } from '../testing/terminal.ts';
 const verified: Device = { via: 'bob', agents: ['fence_ipmilan'], state: 'on', verification: 'fence' };
 const devices: Device[] = [verified, { ...verified, via: 'carol', verification: 'none' }];
 const status = clusterWith({ powerFenced: true }, { alice: { power: { devices } } });
+status.nodes.dave = { ...status.nodes.bob, state: 'removed', joined: false };
 const operation = {
   id: 'op_1',
   kind: 'stop',
@@ -53,6 +54,12 @@ test('there is no question for a node without a device, or an unknown node', asy
   }
   match((await fence('alcie')).err, /did you mean alice/);
   match((await fence('alice --via alice')).err, /node fence alice --via bob/);
+});
+
+test('a removed node is refused, with confirm-dead as the next step', async () => {
+  const { exit, orders, err } = await fence('dave', 'y');
+  deepEqual([exit, orders], [EXIT.refused, []]);
+  match(err, /it was removed.*\n.*confirm-dead dave/);
 });
 
 test('with --yes it waits for the operation, and fails with the last line of the fence agent', async () => {

@@ -33,6 +33,10 @@ async function fence(setting: Setting, node: string, { via, yes, wait }: Options
 function consequences({ nodes, groups }: Status, node: string, via: string | undefined): string[] {
   if (!Object.hasOwn(nodes, node))
     throw new CliError(EXIT.refused, `no node ${node}${namesOffered(node, Object.keys(nodes))}`);
+  if (nodes[node]?.joined === false)
+    throw new CliError(EXIT.refused, `${node} cannot be fenced: it was removed, or has not joined`, {
+      next: `if a group waits for it, cut its power and run \`holdfast confirm-dead ${node}\``,
+    });
   const all = nodes[node]?.power?.devices ?? [];
   const devices = all.filter((device) => device.via === (via ?? device.via));
   if (devices.length === 0)

@@ -322,4 +322,5 @@ export const FAILED: readonly FailedSeed[] = [
   { bug: 'overtaken reports of an executor got a correct power device refuted', seed: 51_001_651, database: true },
   { bug: 'repeated clock steps got a correct power device refuted', seed: 54_000_042, power: true },
   { bug: 'the simulator expected a full hold after an order despite an undetected clock step', seed: 53_000_236 },
+  { bug: 'status listed a healthy power device for a removed node, which is never fenced', seed: 9_300_538 },
 ];

@@ -168,6 +168,17 @@ describe('an owner is spared', () => {
       assertSpared(c, blocker);
     });
 
+  it('once it is removed, and status lists no device for it', () => {
+    const c = new PowerCluster();
+    c.lose('alice');
+    c.handle({ type: 'node-remove', node: 'alice', force: true });
+    c.run(90);
+    assert.deepEqual(c.events('node.fencing'), []);
+    assert.equal(c.status.nodes.alice.state, 'removed');
+    assert.equal(c.power(), undefined);
+    assert.match(c.status.groups.db.reason, /confirm-dead alice/);
+  });
+
   it('if the coordinator on its machine starts before its agent', () => {
     const c = new PowerCluster();
     c.cluster.state = withVolatile(c.cluster.state, { machine: 'boot-1-alice' });

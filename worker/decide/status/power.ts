@@ -8,6 +8,8 @@ import { type Demand, demandsOf, planOf } from '../power/demand.ts';
 import { powerOf, unfenceable, verificationOf } from '../power/devices.ts';
 
 export function powerShown(state: ClusterState, node: string, now: number): NodePower | undefined {
+  // A removed node is never fenced, and its device records are no longer updated.
+  if (state.durable.nodes[node]?.removed === true) return undefined;
   const { devices, order } = powerOf(state, node);
   const isNeeded = Object.values(state.durable.config?.groups ?? {}).some(
     ({ on, powerFenced, onStopFailure }) => (powerFenced ?? onStopFailure) && on.includes(node),
