@@ -95,8 +95,8 @@ export class Documents extends RpcTarget {
   }
 
   /**
-   * Applies a document if the configuration is still at an expected revision and the nodes do not object. Applying the same text again changes
-   * nothing, and confirms nothing.
+   * Applies a document if the configuration is still at an expected revision and the nodes do not object.
+   * Applying the same text again changes nothing and confirms no trial, unless the nodes use a later document (C7).
    * @param confirmMs the document is rolled back unless somebody confirms it within this time.
    */
   async apply(
@@ -112,8 +112,8 @@ export class Documents extends RpcTarget {
     return await atRevision<Applied>((engine) => {
       const { plan, before } = this.#plan(engine, document, checked.value.preflight);
       const { revision } = engine.state.durable;
-      if (before === document.text)
-        return done({ plan: { ...plan, ...trialOf(engine), changed: false }, before, newRevision: revision });
+      if (before === document.text && !plan.changed)
+        return done({ plan: { ...plan, ...trialOf(engine) }, before, newRevision: revision });
       const trial = confirmMs === undefined ? {} : { trial: { forMs: confirmMs, operation: operationId() } };
       const outcome = engine.perform({ type: 'apply', config: document.config, ...trial }, { document: document.text });
       if (outcome.refused !== undefined) return { ok: false, problem: outcome.refused };

@@ -224,8 +224,7 @@ class Storm {
       const { groups, nodes, restored } = JSON.parse(result.stdout) as Awaited<ReturnType<Cluster['status']>>;
       // new data may lack the latest revision, and cancels the rollback of a trial
       if (restored?.revision !== undefined || this.#replacements !== this.#field.replacements) {
-        last = JSON.stringify({ restored });
-        await this.#reapplyDocument();
+        await product.apply(this.#field.document);
         this.#replacements = this.#field.replacements;
         return false;
       }
@@ -247,17 +246,6 @@ class Storm {
     } catch (error) {
       return `not settled: ${error instanceof Error ? error.message : String(error)}; ${last}`;
     }
-  }
-
-  /** If the restored data has this very document, `apply` changes nothing, and an operator has to confirm it. */
-  async #reapplyDocument(): Promise<void> {
-    const { cluster, document } = this.#field;
-    await cluster.product.apply(document);
-    const { restored } = await cluster.status();
-    // A confirmation would also waive the missing reports.
-    if (restored?.revision === undefined || restored.waitingFor.length > 0) return;
-    await cluster.product.mustCli(['cluster', 'confirm-history']);
-    this.#log('the restored document is confirmed');
   }
 
   #log(text: string): void {

@@ -14,6 +14,7 @@ import {
 } from '../../../schemas/resources/index.ts';
 import { TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import { declaredKeys } from '../leases/exclusive-keys.ts';
+import { missingSinceRestore } from '../leases/history.ts';
 import { unmanagedReason } from '../leases/maintenance.ts';
 import { newGroup, supports, withDurable } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
@@ -95,12 +96,16 @@ export function planChange(
   const leaseOf = ({ timing, autoLease }: Config) => JSON.stringify([timing, autoLease]);
   if (before !== null && leaseOf(before) !== leaseOf(config)) atNextRenewal('lease timing');
   if (before !== null && before.abstainAfterMs !== config.abstainAfterMs) atNextRenewal('`outage.abstainAfter`');
+  // C7: after a restore, even the stored text is a change for the nodes
+  const later = missingSinceRestore(state).revision;
+  if (later !== undefined)
+    effects.push({ group: '*', effect: 'settings', detail: `replaces revision ${later}, which the nodes use` });
   const unchecked = uncheckedNodes(state, config);
   effects.sort((a, b) => order.indexOf(a.effect) - order.indexOf(b.effect));
   return {
     schema: 'holdfast/plan/v1',
     revision,
-    changed: current.trim() !== next.trim(),
+    changed: current.trim() !== next.trim() || later !== undefined,
     effects,
     ...(Object.keys(risks).length === 0 ? {} : { risks }),
     ...(unchecked.length === 0 ? {} : { unchecked }),

@@ -6,6 +6,7 @@ import { VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
+import { planChange } from '../documents/plan.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { eligibleVoters } from './voters.ts';
 
@@ -228,6 +229,16 @@ describe('C7: restored data', () => {
     equal(cluster.state.durable.revision, 8, 'later than any that a node has');
     equal(cluster.state.durable.restored, null);
     equal(cluster.report('bob', { revision: 7 }).config?.revision, 8);
+  });
+
+  test('plans the stored document as a change while the nodes use a later one', () => {
+    const cluster = restored();
+    const isChange = () => planChange(cluster.state, 'text', 'text', cluster.state.durable.config).changed;
+    equal(isChange(), false);
+    cluster.report('bob', { ...holds(3), revision: 7 });
+    equal(isChange(), true);
+    cluster.handle({ type: 'apply', config: cluster.state.durable.config });
+    equal(isChange(), false);
   });
 
   test('is also detected by a later document alone, which the nodes keep', () => {

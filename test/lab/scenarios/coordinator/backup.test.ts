@@ -107,6 +107,17 @@ clusterTest('a backup is restored over the running cluster', options, async (clu
     });
     equal((await product.mustCli(['config', 'get'])).trimEnd(), document.trimEnd());
   });
+
+  await step(t, '`apply` ends the wait even if its document equals the restored one', async (inner) => {
+    await unnoticed(cluster, inner, async () => {
+      equal((await restore(cluster, '--confirm', 'lab')).code, 75);
+      await product.apply(document);
+      await grantsAgain(cluster);
+    });
+    const { revision } = await cluster.status();
+    await product.apply(document);
+    equal((await cluster.status()).revision, revision);
+  });
 });
 
 clusterTest('the coordinator loses its disk, and a backup is restored at its URL', options, async (cluster, t) => {
