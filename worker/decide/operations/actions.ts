@@ -71,7 +71,7 @@ export function onAction(state: ClusterState, action: Action, now: number): Outc
     case 'confirm-dead':
       return onConfirmDead(state, state.durable.nodes[action.node] ?? formerMember(action.node), now);
     case 'node-fence':
-      return withJoinedNode(state, action.node, () => onFence(state, action, now));
+      return onFence(state, action, now);
     case 'confirm-history':
       return onConfirmHistory(state, now);
     case 'drill':

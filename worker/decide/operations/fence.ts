@@ -4,7 +4,7 @@ import type { Operation } from '../../../schemas/api/api.ts';
 import { isAwaitingNodes, unreportedSinceStart } from '../leases/history.ts';
 import { isOpen, orderValidUntil } from '../leases/power-off.ts';
 import type { EventOf, Outcome } from '../model/events.ts';
-import { failed, type Progress, refuse, running, succeeded } from '../model/outcome.ts';
+import { failed, type Progress, refuse, running, succeeded, unknownNode } from '../model/outcome.ts';
 import { withOperation } from '../model/records.ts';
 import type { ClusterState } from '../model/state.ts';
 import { executorsOf, isVerified, powerOf, unfenceable, verificationOf } from '../power/devices.ts';
@@ -13,6 +13,10 @@ import { beginOrder } from '../power/orders.ts';
 export function onFence(before: ClusterState, action: EventOf<'node-fence'>, now: number): Outcome {
   const { node, operation: id } = action;
   const refused = (why: string) => refuse(before, 'not-possible', `${node} cannot be fenced: ${why}`);
+  const record = before.durable.nodes[node];
+  if (record === undefined) return unknownNode(before, node);
+  if (record.removed)
+    return refused(`it was removed; if a group waits for it, cut its power and run \`holdfast confirm-dead ${node}\``);
   const problem = unfenceable(before, node);
   if (problem === 'no-device' || problem === 'hosts-coordinator') return refused(blockerText(problem, node));
   if (isAwaitingNodes(before)) return refused(blockerText('restored', node));

@@ -177,6 +177,7 @@ describe('an owner is spared', () => {
     assert.equal(c.status.nodes.alice.state, 'removed');
     assert.equal(c.power(), undefined);
     assert.match(c.status.groups.db.reason, /confirm-dead alice/);
+    assert.match(c.fence('alice').refused.detail, /confirm-dead alice/);
   });
 
   it('if the coordinator on its machine starts before its agent', () => {
