@@ -7,7 +7,7 @@ import { journalReads, logLine } from '../node-agent/system/index.ts';
 import { VERSION } from '../node-agent/version.ts';
 import { CliError, EXIT, errorText } from './exit.ts';
 import { watchOutput } from './output-errors.ts';
-import { compileWhenBusy, minimizeMemory } from './v8-flags.ts';
+import { compileWhenBusy, minimizeMemory, preloadAgentModules } from './v8-flags.ts';
 
 /** The grace period for the last writes of an agent that has ended. */
 const LAST_WRITES_MS = 500;
@@ -24,6 +24,7 @@ async function main(args: readonly string[]): Promise<number> {
     return 0;
   }
   if (first === 'agent') {
+    preloadAgentModules();
     minimizeMemory();
     compileWhenBusy();
     const { agentOptions, startAgent } = await import('./machine/agent.ts');

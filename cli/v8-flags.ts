@@ -4,6 +4,17 @@ import { setFlagsFromString } from 'node:v8';
 /** Compaction would slow the start. V8's first collection of an idle heap comes after 8 s. */
 const AFTER_START_MS = 5_000;
 
+/** Node's modules that every start of the agent needs, directly or through another module. */
+const AGENT_MODULES = ['child_process', 'cluster', 'crypto', 'dgram', 'dns', 'http', 'os', 'perf_hooks', 'readline'];
+
+/**
+ * Call it before `minimizeMemory`, after which Node compiles its modules from source. That would slow the agent's start,
+ * which limits the shortest `lease: auto`.
+ */
+export function preloadAgentModules(): void {
+  for (const name of AGENT_MODULES) process.getBuiltinModule(name);
+}
+
 /**
  * Turns V8's compilers off, and makes it compact its heap and drop the bytecode of the start. With the compilers a renewal
  * takes a third less processor time, but the agent 12 MiB more.
