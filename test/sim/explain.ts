@@ -3,9 +3,21 @@ import { type StormOptions, storm } from './storm.ts';
 
 export async function explain(options: StormOptions): Promise<string> {
   const { violation, timeline } = await storm({ ...options, record: true });
-  const layout = options.edited === true ? ' --edited' : options.database === true ? ' --database' : '';
-  const only = options.only === undefined ? '' : ` --only ${options.only.join(',')}`;
-  const power = options.power === undefined ? '' : options.power ? ' --power' : ' --no-power';
-  const workloads = options.workloads === undefined ? '' : options.workloads ? ' --workloads' : ' --no-workloads';
-  return `${timeline}\nseed ${options.seed}: ${violation ?? 'no violation'}\nreplay it: npm run sim -- --seed ${options.seed}${layout}${power}${workloads}${only}`;
+  return `${timeline}\nseed ${options.seed}: ${violation ?? 'no violation'}\nreplay it: ${replayCommand(options)}`;
+}
+
+export function replayCommand(options: StormOptions, mutant?: string): string {
+  const { seed, only, edited, database, power, workloads, autoLease } = options;
+  const feature = (name: string, isOn: boolean | undefined) =>
+    isOn === undefined ? [] : [isOn ? `--${name}` : `--no-${name}`];
+  return [
+    `npm run sim -- --seed ${seed}`,
+    ...(edited === true ? ['--edited'] : []),
+    ...(database === true ? ['--database'] : []),
+    ...feature('power', power),
+    ...feature('workloads', workloads),
+    ...feature('auto-lease', autoLease),
+    ...(only === undefined ? [] : [`--only ${only.join(',')}`]),
+    ...(mutant === undefined ? [] : [`--mutant ${mutant}`]),
+  ].join(' ');
 }

@@ -5,11 +5,12 @@
  * `npm run sim -- --seed 42` replays one seed and prints the end of its timeline.
  */
 import { parseArgs } from 'node:util';
+import { replayCommand } from './explain.ts';
 import { DATABASE } from './faults/databases.ts';
 import { MUTANTS } from './mutants.ts';
 import { Violation } from './referee.ts';
 import { Tally } from './report.ts';
-import { kindsOf, type StormOptions, storm } from './storm.ts';
+import { featuresOf, kindsOf, type StormOptions, storm } from './storm.ts';
 
 const USAGE = `npm run sim [-- OPTION…]
   --hours N         simulate N cluster-hours (10), seed by seed
@@ -104,17 +105,11 @@ function stormsOf(options: Options, seed: number): readonly StormOptions[] {
   return layout === undefined ? [one] : [one, { ...one, ...layout }];
 }
 
-function replayCommand({ only, mutant, edited, database, power, workloads, autoLease }: Options, seed: number): string {
-  const more = [
-    ...(edited ? ['--edited'] : []),
-    ...(database ? ['--database'] : []),
-    ...(power === undefined ? [] : [power ? '--power' : '--no-power']),
-    ...(workloads === undefined ? [] : [workloads ? '--workloads' : '--no-workloads']),
-    ...(autoLease === undefined ? [] : [autoLease ? '--auto-lease' : '--no-auto-lease']),
-    ...(only === undefined ? [] : [`--only ${only.join(',')}`]),
-    ...(mutant === undefined ? [] : [`--mutant ${mutant}`]),
-  ];
-  return ['npm run sim --', `--seed ${seed}`, ...more].join(' ');
+/** The keys of this storm's entry in seeds.ts. */
+function pinOf(options: Options, seed: number): string {
+  const { edited, database, only } = options;
+  const keys = { seed, edited, database, ...featuresOf(stormOptions(options, seed)), only };
+  return JSON.stringify(keys, (_, value) => (value === false ? undefined : value));
 }
 
 function print(text: string): void {
@@ -144,14 +139,15 @@ async function simulate(options: Options, limit: { readonly hours: number; reado
 }
 
 async function simulateAll(options: Options): Promise<number> {
-  const { hours = options.seeds === undefined ? DEFAULT_HOURS : Number.POSITIVE_INFINITY } = options;
   const { seeds = options.mutant === undefined ? Number.POSITIVE_INFINITY : MUTANT_SEEDS } = options;
+  const { hours = Number.isFinite(seeds) ? Number.POSITIVE_INFINITY : DEFAULT_HOURS } = options;
   const tally = await simulate(options, { hours, seeds });
   const { failed } = tally;
   if (failed !== undefined && !options.json) {
     const again = { ...options, edited: failed.edited, database: failed.database };
     await replay(again, failed.seed);
-    print(`replay it: ${replayCommand(again, failed.seed)}\n`);
+    print(`replay it: ${replayCommand(stormOptions(again, failed.seed), again.mutant)}`);
+    print(`pin it in test/sim/seeds.ts: ${pinOf(again, failed.seed)}\n`);
   }
   print(options.json ? JSON.stringify(tally.json(), null, 2) : tally.text());
   if (options.mutant !== undefined) {

@@ -1,4 +1,7 @@
-/** Seeds that failed once, and what was wrong. Each is replayed in every `npm run test:slow`. */
+/**
+ * Seeds that failed once, and what was wrong. Each is replayed in every `npm run test:slow`.
+ * Unlike `npm run sim`, a replay draws no feature: copy them from the `pin it` line of the failure.
+ */
 export interface FailedSeed {
   readonly bug: string;
   readonly seed: number;
@@ -319,8 +322,30 @@ export const FAILED: readonly FailedSeed[] = [
     power: true,
   },
   { bug: 'with a long lease, maintenance began although an owner had died before the request', seed: 50_001_669 },
-  { bug: 'overtaken reports of an executor got a correct power device refuted', seed: 51_001_651, database: true },
-  { bug: 'repeated clock steps got a correct power device refuted', seed: 54_000_042, power: true },
-  { bug: 'the simulator expected a full hold after an order despite an undetected clock step', seed: 53_000_236 },
-  { bug: 'status listed a healthy power device for a removed node, which is never fenced', seed: 9_300_538 },
+  {
+    bug: 'overtaken reports of an executor got a correct power device refuted',
+    seed: 51_001_651,
+    database: true,
+    power: true,
+  },
+  { bug: 'repeated clock steps got a correct power device refuted', seed: 54_000_042, power: true, workloads: true },
+  {
+    bug: 'the simulator expected a full hold after an order despite an undetected clock step',
+    seed: 53_000_236,
+    power: true,
+    workloads: true,
+  },
+  {
+    bug: 'status listed a healthy power device for a removed node, which is never fenced',
+    seed: 9_300_538,
+    power: true,
+    autoLease: true,
+  },
+  {
+    bug: 'the simulator expected a power proof for a boot before the device was known',
+    seed: 9_100_365,
+    edited: true,
+    power: true,
+    autoLease: true,
+  },
 ];

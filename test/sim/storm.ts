@@ -102,6 +102,11 @@ function hasAutoLease({ autoLease, only, seed }: StormOptions): boolean {
   return autoLease ?? only?.some((kind) => kind in AUTO_LEASE) ?? isDrawn();
 }
 
+/** The features that a storm has, whether given or drawn. */
+export function featuresOf(options: StormOptions) {
+  return { power: hasPower(options), workloads: hasWorkloads(options), autoLease: hasAutoLease(options) };
+}
+
 export class Storm {
   readonly cluster: Cluster;
   readonly #faults: Faults;
@@ -112,8 +117,8 @@ export class Storm {
   readonly #quietMs: number;
 
   constructor(options: StormOptions) {
-    this.#options = { ...options, autoLease: hasAutoLease(options) };
-    this.cluster = new Cluster({ ...this.#options, power: hasPower(options), workloads: hasWorkloads(options) });
+    this.#options = { ...options, ...featuresOf(options) };
+    this.cluster = new Cluster(this.#options);
     this.#faults = new Faults(this.cluster);
     this.#calm = new Calm(this.#faults);
     const { random } = this.cluster.world;
