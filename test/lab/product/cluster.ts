@@ -197,7 +197,7 @@ export class Cluster {
     return last?.groups[group]?.owner ?? '';
   }
 
-  /** Waits until `count` nodes are eligible for the group, so that a fault hits a healthy cluster. Settling extends the deadline. */
+  /** Waits until `count` nodes are eligible for the group, so that a fault hits a healthy cluster. The voters then get `SETTLING_MS` more. */
   async healthy(group = 'web', deadlineMs = 20_000, count = this.names.length): Promise<void> {
     let last: Why | undefined;
     const allEligible = async () => {
@@ -205,13 +205,19 @@ export class Cluster {
       if (result.code !== 0) return false;
       last = JSON.parse(result.stdout) as Why;
       const eligible = last.candidates.filter((candidate) => candidate.eligible).length;
-      if (last.state !== 'running' || last.candidates.length !== count || eligible !== count) return false;
-      // a newly eligible node may take over only once the owner knows that it is a voter
-      return (await this.status()).groups[group]?.outage?.settling !== true;
+      return last.state === 'running' && last.candidates.length === count && eligible === count;
     };
+    // a newly eligible node may take over only once the owner knows that it is a voter
+    const isSettled = async () =>
+      (await allEligible()) && (await this.status()).groups[group]?.outage?.settling !== true;
+    const everyMs = this.#pollMs;
     try {
-      const what = `every node to be able to take ${group}, and settled voters`;
-      await until(allEligible, { deadlineMs: deadlineMs + SETTLING_MS, everyMs: this.#pollMs, what });
+      await until(allEligible, { deadlineMs, everyMs, what: `every node to be able to take ${group}` });
+      await until(isSettled, {
+        deadlineMs: deadlineMs + SETTLING_MS,
+        everyMs,
+        what: `the voters of ${group} to settle`,
+      });
     } catch (error) {
       const ineligible = last?.candidates.filter(({ eligible }) => !eligible) ?? [];
       throw new Error(
