@@ -30,7 +30,7 @@ export async function releasedSource({ commit }: Release = FIRST_RELEASE): Promi
 
 /** Builds the release once, with the Node, workerd and libraries of its own lock file. @returns its `holdfast`; guard and coordinator are beside it. */
 export async function releasedBinary({ commit }: Release = FIRST_RELEASE): Promise<string> {
-  const built = join(cacheDir, `release-${commit}`);
+  const built = join(cacheDir, `built-${commit}`);
   return await once(commit, join(built, 'dist/holdfast'), built, async (cwd) => {
     await mustRun(['npm', 'ci', '--include=dev', '--no-audit', '--no-fund'], { cwd });
     await mustRun([join(cwd, 'node_modules/node/bin/node'), 'scripts/build.ts'], { cwd });
