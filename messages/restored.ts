@@ -21,7 +21,7 @@ export function restoredWaitsFor({ waitingFor, revision, gathers }: Restored): s
   return (
     [
       ...waitingFor,
-      ...(revision === undefined
+      ...(revision === undefined || later !== undefined
         ? []
         : [`the newest document (the nodes use revision ${revision}: \`holdfast apply\`)`]),
       ...(later === undefined
@@ -34,3 +34,12 @@ export function restoredWaitsFor({ waitingFor, revision, gathers }: Restored): s
 /** True if every node has reported, and the operator only has to choose a document. */
 export const awaitsOnlyDocument = ({ waitingFor, revision, gathers }: Restored): boolean =>
   waitingFor.length === 0 && revision !== undefined && gathers?.later === undefined;
+
+/** Why `apply` refuses every document. */
+export const laterSnapshotRefusal = (node: string): string =>
+  `${node} has a newer recovery snapshot, which a new document would discard: run \`holdfast coordinator adopt URL\` there first`;
+
+/** Why `apply` refuses the restored document. @param revision the one that the nodes use. */
+export const restoredDocumentRefusal = (revision: number): string =>
+  `this is the restored document, but the nodes use revision ${revision}, and nothing fails over until you choose one. ` +
+  'Apply the newest document; or, to use this one, run `holdfast cluster confirm-history` once all nodes have reported';

@@ -130,7 +130,7 @@ export const ROUTES = {
     query: { acceptRisk },
     body: 'document',
     response: api.planSchema,
-    problems: ['invalid-configuration'],
+    problems: ['invalid-configuration', 'not-possible'],
     offloaded: true,
   }),
   getStatus: route('GET', `${CLUSTER}/status`, 'viewer', {

@@ -10,6 +10,7 @@ import {
   type PlannedChange,
   type PreflightResults,
   planChange,
+  restoreBlocker,
   roleChangeBlocker,
   shortLeaseErrors,
 } from '../decide/index.ts';
@@ -72,7 +73,9 @@ export class Documents extends RpcTarget {
     return this.#deps.withEngine(async (engine) => {
       const checked = await this.preflight(engine, document, accepted);
       if (!checked.ok) return checked;
-      const { plan, before } = this.#plan(engine, document, checked.value.preflight);
+      const planned = this.#plan(engine, document, checked.value.preflight);
+      if (!planned.ok) return planned;
+      const { plan, before } = planned.value;
       return done({ plan: { ...plan, ...checked.value.found, ...trialOf(engine) }, before });
     });
   }
@@ -95,8 +98,8 @@ export class Documents extends RpcTarget {
   }
 
   /**
-   * Applies a document if the configuration is still at an expected revision and the nodes do not object.
-   * Applying the same text again changes nothing and confirms no trial, unless the nodes use a later document (C7).
+   * Applies a document if the configuration is still at an expected revision and the nodes do not object. Applying the same text again changes
+   * nothing, and confirms nothing.
    * @param confirmMs the document is rolled back unless somebody confirms it within this time.
    */
   async apply(
@@ -110,10 +113,12 @@ export class Documents extends RpcTarget {
     if (!checked.ok) return checked;
     // somebody else may have applied a document while the nodes were asked
     return await atRevision<Applied>((engine) => {
-      const { plan, before } = this.#plan(engine, document, checked.value.preflight);
+      const planned = this.#plan(engine, document, checked.value.preflight);
+      if (!planned.ok) return planned;
+      const { plan, before } = planned.value;
       const { revision } = engine.state.durable;
-      if (before === document.text && !plan.changed)
-        return done({ plan: { ...plan, ...trialOf(engine) }, before, newRevision: revision });
+      if (before === document.text)
+        return done({ plan: { ...plan, ...trialOf(engine), changed: false }, before, newRevision: revision });
       const trial = confirmMs === undefined ? {} : { trial: { forMs: confirmMs, operation: operationId() } };
       const outcome = engine.perform({ type: 'apply', config: document.config, ...trial }, { document: document.text });
       if (outcome.refused !== undefined) return { ok: false, problem: outcome.refused };
@@ -150,11 +155,13 @@ export class Documents extends RpcTarget {
       });
   }
 
-  #plan(engine: Engine, { text, config }: ReadDocument, preflight: PreflightResults): Planned {
+  #plan(engine: Engine, { text, config }: ReadDocument, preflight: PreflightResults): Result<Planned> {
     const before = this.#deps.records.revision(null)?.document ?? '';
     const coordinator = coordinatorPlace(engine.state, this.#deps.machine, config);
     const plan = planChange(engine.state, before, text, config, preflight);
-    return { plan: { ...plan, ...(coordinator === undefined ? {} : { coordinator }) }, before };
+    const blocker = restoreBlocker(engine.state, !plan.changed);
+    if (blocker !== undefined) return refuse('not-possible', blocker);
+    return done({ plan: { ...plan, ...(coordinator === undefined ? {} : { coordinator }) }, before });
   }
 }
 

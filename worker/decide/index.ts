@@ -6,6 +6,7 @@
 export { statusOf, whyOf } from './cluster-status.ts';
 export { hasDeadline, hasOnlyDeadlines, nextTick } from './controllers.ts';
 export { decide, emptyState, restart } from './decide.ts';
+export { restoreBlocker } from './documents/after-restore.ts';
 export { type PlannedChange, planChange } from './documents/plan.ts';
 export {
   evaluatePreflight,

@@ -12,7 +12,9 @@
  * timer. DRBD is not covered: its resources belong to the kernel, which all hosts share, so none of them could have a
  * replica of its own or lose it by a power cut. test/vm and the simulator cover it.
  */
+
 import { parseArgs } from 'node:util';
+import { awaitsOnlyDocument } from '../../../messages/restored.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { Random } from '../../sim/random.ts';
 import { Client, type Cluster, labUnavailable, monotonicMs, until, VIP } from '../index.ts';
@@ -224,7 +226,8 @@ class Storm {
       const { groups, nodes, restored } = JSON.parse(result.stdout) as Awaited<ReturnType<Cluster['status']>>;
       // new data may lack the latest revision, and cancels the rollback of a trial
       if (restored?.revision !== undefined || this.#replacements !== this.#field.replacements) {
-        await product.apply(this.#field.document);
+        last = JSON.stringify({ restored });
+        await this.#reapplyDocument();
         this.#replacements = this.#field.replacements;
         return false;
       }
@@ -246,6 +249,20 @@ class Storm {
     } catch (error) {
       return `not settled: ${error instanceof Error ? error.message : String(error)}; ${last}`;
     }
+  }
+
+  /** If the restored data has this very document, `apply` is refused, and an operator has to confirm it. */
+  async #reapplyDocument(): Promise<void> {
+    const { cluster, document } = this.#field;
+    const { code, stderr } = await cluster.product.cli(['apply', '-', '--yes'], { input: document });
+    if (code === 0) return;
+    if (!/this is the restored document|newer recovery snapshot/.test(stderr))
+      throw new Error(`apply failed: ${stderr}`);
+    const { restored } = await cluster.status();
+    // A confirmation would also waive the missing reports.
+    if (restored === undefined || !awaitsOnlyDocument(restored)) return;
+    await cluster.product.mustCli(['cluster', 'confirm-history']);
+    this.#log('the restored document is confirmed');
   }
 
   #log(text: string): void {

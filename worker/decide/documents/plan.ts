@@ -14,7 +14,7 @@ import {
 } from '../../../schemas/resources/index.ts';
 import { TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import { declaredKeys } from '../leases/exclusive-keys.ts';
-import { missingSinceRestore } from '../leases/history.ts';
+import { hasOlderConfig } from '../leases/history.ts';
 import { unmanagedReason } from '../leases/maintenance.ts';
 import { newGroup, supports, withDurable } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
@@ -83,8 +83,9 @@ export function planChange(
       detail: [...notes, rest, ...late].join('; '),
     });
   }
-  for (const [name, old] of Object.entries(before?.groups ?? {}))
+  for (const name of currentGroups(state))
     if (!heirs.has(name)) {
+      const old = before?.groups[name];
       const notes = transfers.filter(({ from }) => from === name).map(({ text }) => text);
       const { waits: _, ...effect } = effectOn(state.durable.groups[name], old, undefined, name, states);
       effects.push({ ...effect, detail: [...notes, effect.detail, ...delay(state, name, now)].join('; ') });
@@ -96,20 +97,23 @@ export function planChange(
   const leaseOf = ({ timing, autoLease }: Config) => JSON.stringify([timing, autoLease]);
   if (before !== null && leaseOf(before) !== leaseOf(config)) atNextRenewal('lease timing');
   if (before !== null && before.abstainAfterMs !== config.abstainAfterMs) atNextRenewal('`outage.abstainAfter`');
-  // C7: after a restore, even the stored text is a change for the nodes
-  const later = missingSinceRestore(state).revision;
-  if (later !== undefined)
-    effects.push({ group: '*', effect: 'settings', detail: `replaces revision ${later}, which the nodes use` });
   const unchecked = uncheckedNodes(state, config);
   effects.sort((a, b) => order.indexOf(a.effect) - order.indexOf(b.effect));
   return {
     schema: 'holdfast/plan/v1',
     revision,
-    changed: current.trim() !== next.trim() || later !== undefined,
+    changed: current.trim() !== next.trim(),
     effects,
     ...(Object.keys(risks).length === 0 ? {} : { risks }),
     ...(unchecked.length === 0 ? {} : { unchecked }),
   };
+}
+
+/** C7: while the nodes use a later document, they can run groups that the stored one lacks. */
+function currentGroups(state: ClusterState): Set<string> {
+  const { config, groups } = state.durable;
+  const running = hasOlderConfig(state) ? Object.values(groups).filter((group) => ownerNow(group) !== undefined) : [];
+  return new Set([...Object.keys(config?.groups ?? {}), ...running.map(({ name }) => name)]);
 }
 
 /** Why the change is not made at once: the group is paused or on hold. */

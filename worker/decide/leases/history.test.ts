@@ -6,6 +6,7 @@ import { VOTER_LOST_MS } from '../../../schemas/limits.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
+import { restoreBlocker } from '../documents/after-restore.ts';
 import { planChange } from '../documents/plan.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { eligibleVoters } from './voters.ts';
@@ -231,14 +232,25 @@ describe('C7: restored data', () => {
     equal(cluster.report('bob', { revision: 7 }).config?.revision, 8);
   });
 
-  test('plans the stored document as a change while the nodes use a later one', () => {
+  test('with an older configuration refuses to apply that one until an operator confirms it', () => {
     const cluster = restored();
-    const isChange = () => planChange(cluster.state, 'text', 'text', cluster.state.durable.config).changed;
-    equal(isChange(), false);
+    const isRefused = (isStored: boolean) => restoreBlocker(cluster.state, isStored) !== undefined;
+    equal(isRefused(true), false);
     cluster.report('bob', { ...holds(3), revision: 7 });
-    equal(isChange(), true);
-    cluster.handle({ type: 'apply', config: cluster.state.durable.config });
-    equal(isChange(), false);
+    deepEqual([isRefused(true), isRefused(false)], [true, false]);
+    cluster.handle({ type: 'confirm-history' });
+    equal(isRefused(true), false);
+  });
+
+  test('with an older configuration plans the stop of a running group that only the later one declares', () => {
+    const cluster = restored();
+    cluster.report('bob', { revision: 7, leases: [{ group: 'shop', epoch: 1, voters: 3 }], epochs: { shop: 1 } });
+    const interrupted = (groups: Record<string, string[]>) =>
+      planChange(cluster.state, 'old', 'new', config(groups)).effects.flatMap((one) =>
+        one.interrupts ? one.group : [],
+      );
+    deepEqual(interrupted({ db: ALL }), ['shop']);
+    deepEqual(interrupted({ db: ALL, shop: ALL }), []);
   });
 
   test('is also detected by a later document alone, which the nodes keep', () => {

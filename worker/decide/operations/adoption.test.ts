@@ -9,6 +9,7 @@ import type { Report } from '../../../schemas/wire/report.ts';
 import { statusOf } from '../cluster-status.ts';
 import { nextTick } from '../controllers.ts';
 import { emptyState } from '../decide.ts';
+import { restoreBlocker } from '../documents/after-restore.ts';
 import { coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { firstVoters } from '../leases/voters.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
@@ -394,4 +395,15 @@ test('the scheduled operations of a lost coordinator are reported as lost', () =
     [event?.severity, event?.code, event?.params?.title],
     ['error', 'operation.finished/lost', 'the drain of alice'],
   );
+});
+
+test('no document is accepted until the newest recovery snapshot is adopted', () => {
+  const cluster = adopted();
+  const version = '7.1700000009000.fedcba9876543210';
+  equal(restoreBlocker(cluster.state, false), undefined);
+  switches(cluster, 'bob', { revision: 5, spare: version, epochs: {} });
+  match(restoreBlocker(cluster.state, false), /^bob has a newer recovery snapshot/);
+  const adoption = adoptionOf({ spare: snapshotOf({ version, revision: 5 }) });
+  cluster.handle({ type: 'adopt', adoption, config: DOCUMENT });
+  equal(restoreBlocker(cluster.state, false), undefined);
 });

@@ -102,21 +102,13 @@ clusterTest('a backup is restored over the running cluster', options, async (clu
       const { code, stderr } = await restore(cluster, '--confirm', 'lab');
       equal(code, 75, stderr);
       match(stderr, /the nodes use revision 2.*holdfast apply FILE.*confirm-history/s);
+      const again = await product.cli(['apply', '-', '--yes'], { input: document });
+      equal(again.code, 1, 'the restored document is neither ignored nor put in force');
+      match(again.stderr, /this is the restored document.*confirm-history/s);
       await product.mustCli(['cluster', 'confirm-history']);
       await grantsAgain(cluster);
     });
     equal((await product.mustCli(['config', 'get'])).trimEnd(), document.trimEnd());
-  });
-
-  await step(t, '`apply` ends the wait even if its document equals the restored one', async (inner) => {
-    await unnoticed(cluster, inner, async () => {
-      equal((await restore(cluster, '--confirm', 'lab')).code, 75);
-      await product.apply(document);
-      await grantsAgain(cluster);
-    });
-    const { revision } = await cluster.status();
-    await product.apply(document);
-    equal((await cluster.status()).revision, revision);
   });
 });
 
