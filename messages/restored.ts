@@ -35,11 +35,17 @@ export function restoredWaitsFor({ waitingFor, revision, gathers }: Restored): s
 export const awaitsOnlyDocument = ({ waitingFor, revision, gathers }: Restored): boolean =>
   waitingFor.length === 0 && revision !== undefined && gathers?.later === undefined;
 
-/** Why `apply` refuses every document. */
+/** Why `apply` refuses a document while a newer snapshot awaits adoption. */
 export const laterSnapshotRefusal = (node: string): string =>
-  `${node} has a newer recovery snapshot, which a new document would discard: run \`holdfast coordinator adopt URL\` there first`;
+  `${node} has a newer recovery snapshot, which a new revision would discard. ` +
+  `Run \`holdfast coordinator adopt URL --token-file FILE\` there first; ` +
+  `if ${node} is permanently gone, power it off and run \`holdfast node remove ${node}\``;
 
 /** Why `apply` refuses the restored document. @param revision the one that the nodes use. */
 export const restoredDocumentRefusal = (revision: number): string =>
-  `this is the restored document, but the nodes use revision ${revision}, and nothing fails over until you choose one. ` +
-  'Apply the newest document; or, to use this one, run `holdfast cluster confirm-history` once all nodes have reported';
+  `this is the restored document, but the nodes use revision ${revision}, and nothing fails over until you choose. ` +
+  'To use this document, run `holdfast cluster confirm-history` once all nodes have reported; otherwise apply the newer one';
+
+/** Qualifies a plan, which compares only with the restored document. */
+export const laterRevisionCaveat = (revision: number): string =>
+  `replaces revision ${revision}, which only the nodes know: this plan may omit interruptions`;

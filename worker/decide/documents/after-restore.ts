@@ -10,6 +10,7 @@ import type { ClusterState } from '../model/state.ts';
  */
 export function restoreBlocker(state: ClusterState, isStored: boolean): string | undefined {
   const { revision, gathers } = missingSinceRestore(state);
+  if (isStored && revision === undefined) return undefined;
   if (gathers?.later !== undefined) return laterSnapshotRefusal(gathers.later);
   const isUndecided = revision !== undefined && state.durable.restored?.confirmed === false;
   return isStored && isUndecided ? restoredDocumentRefusal(revision) : undefined;

@@ -2,6 +2,7 @@
 
 import { reasonText } from '../../../messages/reasons.ts';
 import { hasCode, refuses, UNMET } from '../../../messages/refusals.ts';
+import { laterRevisionCaveat } from '../../../messages/restored.ts';
 import type { Plan } from '../../../schemas/api/api.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
@@ -14,7 +15,7 @@ import {
 } from '../../../schemas/resources/index.ts';
 import { TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import { declaredKeys } from '../leases/exclusive-keys.ts';
-import { hasOlderConfig } from '../leases/history.ts';
+import { hasOlderConfig, missingSinceRestore } from '../leases/history.ts';
 import { unmanagedReason } from '../leases/maintenance.ts';
 import { newGroup, supports, withDurable } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
@@ -97,6 +98,8 @@ export function planChange(
   const leaseOf = ({ timing, autoLease }: Config) => JSON.stringify([timing, autoLease]);
   if (before !== null && leaseOf(before) !== leaseOf(config)) atNextRenewal('lease timing');
   if (before !== null && before.abstainAfterMs !== config.abstainAfterMs) atNextRenewal('`outage.abstainAfter`');
+  const later = missingSinceRestore(state).revision;
+  if (later !== undefined) effects.push({ group: '*', effect: 'settings', detail: laterRevisionCaveat(later) });
   const unchecked = uncheckedNodes(state, config);
   effects.sort((a, b) => order.indexOf(a.effect) - order.indexOf(b.effect));
   return {
