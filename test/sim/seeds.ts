@@ -348,4 +348,10 @@ export const FAILED: readonly FailedSeed[] = [
     power: true,
     autoLease: true,
   },
+  {
+    bug: 'the simulator expected a fencing of an owner that died as a pause ended',
+    seed: 63_000_254,
+    power: true,
+    workloads: true,
+  },
 ];

@@ -3,6 +3,7 @@ import type { Status } from '../../../schemas/api/api.ts';
 import { statusOf } from '../../../worker/decide/cluster-status.ts';
 import { decide } from '../../../worker/decide/index.ts';
 import { coveredElsewhere } from '../../../worker/decide/leases/exclusive-keys.ts';
+import { currentOwner } from '../../../worker/decide/leases/lease.ts';
 import { unfencedNodes } from '../../../worker/decide/leases/power-off.ts';
 import { earlierOwnersOf } from '../../../worker/decide/leases/voters.ts';
 import { allGroups } from '../../../worker/decide/model/records.ts';
@@ -53,7 +54,10 @@ export function missedFencing(rack: Rack, status: Status): string | undefined {
     for (const [name, { state: shown, reason, paused }] of Object.entries(status.groups)) {
       const group = confirmed.durable.groups[name];
       if (group === undefined || unfencedNodes(confirmed, group).length > 0) continue;
-      const lease = state.durable.groups[name]?.lease ?? null;
+      const before = state.durable.groups[name] ?? group;
+      const { lease } = before;
+      // O6: the owner died before it learned that a pause is over, so its lease has not expired
+      if (lease?.rest !== undefined && currentOwner(state, before, now) === node) continue;
       const owners = lease === null || lease.released ? [] : [lease, ...earlierOwnersOf(lease)];
       if (owners.some(({ owner, incarnation }) => owner === node && !rack.referee.coverable.has(incarnation))) continue;
       const couldStart = groups[name]?.candidates.some(({ eligible }) => eligible) === true;
