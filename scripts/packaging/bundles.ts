@@ -19,8 +19,7 @@ export const BUNDLES = {
   // all programs must share one `CliError` and one state of standard output
   exit: { entry: 'cli/exit.ts', cached: 'all', defersSchemas: false },
   output: { entry: 'cli/output-errors.ts', cached: 'all', defersSchemas: false },
-  // the full cache costs about 1 MiB, but the start's processor time limits the shortest `lease: auto`
-  agent: { entry: 'cli/machine/agent.ts', cached: 'all', defersSchemas: true },
+  agent: { entry: 'cli/machine/agent.ts', cached: 'loading', defersSchemas: true },
   status: { entry: 'cli/status-program.ts', cached: 'all', defersSchemas: true },
   serve: { entry: 'cli/serve-program.ts', cached: 'none', defersSchemas: true },
   commands: { entry: 'cli/program.ts', cached: 'loading', defersSchemas: false },
