@@ -116,8 +116,9 @@ export class Documents extends RpcTarget {
       const planned = this.#plan(engine, document, checked.value.preflight);
       if (!planned.ok) return planned;
       const { plan, before } = planned.value;
-      const { revision } = engine.state.durable;
-      if (before === document.text)
+      const { revision, restored } = engine.state.durable;
+      // `restoreBlocker` accepts an unchanged document, so its surrounding whitespace must not create a revision
+      if (before === document.text || (!plan.changed && restored !== null))
         return done({ plan: { ...plan, ...trialOf(engine), changed: false }, before, newRevision: revision });
       const trial = confirmMs === undefined ? {} : { trial: { forMs: confirmMs, operation: operationId() } };
       const outcome = engine.perform({ type: 'apply', config: document.config, ...trial }, { document: document.text });

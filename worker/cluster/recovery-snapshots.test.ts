@@ -87,6 +87,8 @@ describe('the recovery snapshot', () => {
     const history = snapshot.history;
     const first = await alice.signedPost('report', alice.report({ ...owns, history }));
     equal(first.body.problem.code, 'gathering');
+    const reapplied = await coordinator.apply('found', `${adoption.spare.document}\n`);
+    equal(reapplied.body.newRevision, 1, 'a revision for whitespace would outrank a newer snapshot');
     const { generation, instance } = first.body;
     const report = alice.report({ ...owns, history, coordinator: { generation, instance } });
     equal((await alice.signedPost('report', report)).body.problem.code, 'gathering');
