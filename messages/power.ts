@@ -10,7 +10,7 @@ export function blockerText(blocker: FenceBlocker, node: string): string {
     hibernates: `${node} can hibernate, so it could read as off and resume; run \`systemctl mask hibernate.target hybrid-sleep.target suspend-then-hibernate.target\` there`,
     'agent-too-old': `the agent of ${node} is too old for power fencing; upgrade it`,
     'hosts-coordinator': `the coordinator runs on ${node}, and could not receive the proof`,
-    unmanaged: `${node} is in maintenance or has a paused group; \`holdfast node fence ${node}\` switches it off anyway`,
+    unmanaged: `${node} is in maintenance, has a paused group, or was lost before it learned that a pause ended; \`holdfast node fence ${node}\` switches it off anyway`,
     restored: 'the coordinator’s data was restored, and is not confirmed yet',
     'in-contact': `${node} still has contact with another node or the coordinator`,
     'no-successor': 'no other node could start its groups',

@@ -33,4 +33,5 @@ export { isNewerProof } from './operations/recall.ts';
 export { onTrial } from './operations/trial.ts';
 export { buildReply, emptyReply, newestRenewals } from './reply.ts';
 export { coordinatorPlace, withPlace } from './status/coordinator-place.ts';
+export type { GroupCode } from './status/reason-codes.ts';
 export { shownSlot, slotViewOf } from './status/slot.ts';

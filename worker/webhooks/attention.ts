@@ -12,6 +12,7 @@ import type { Status } from '../../schemas/api/api.ts';
 import type { Notice } from '../../schemas/api/webhook.ts';
 import type { EventKind } from '../../schemas/events.ts';
 import { namesText, someOf } from '../../schemas/phrases.ts';
+import type { GroupCode } from '../decide/index.ts';
 import { isUnattended, outageText, readable, textOf, titleOf } from './formats/index.ts';
 
 const SECOND_MS = 1_000;
@@ -56,6 +57,13 @@ export const isOfGroupState = (kind: string): boolean => kind.startsWith('group.
 
 const UNSERVED: readonly string[] = ['group.waiting', 'group.failed'] satisfies EventKind[];
 
+/** The owner's lease lasts far longer than a failover, unless an operator confirms the owner dead. */
+const AWAITS_CONFIRM_DEAD: readonly (string | undefined)[] = [
+  'pause-extension',
+  'owner-left',
+  'owner-replaced',
+] satisfies GroupCode[];
+
 export type Judgement =
   | { readonly kind: 'alert'; readonly notice: Notice }
   /** The problem may still resolve itself. */
@@ -99,13 +107,15 @@ function waitOn({ at }: Notice, now: number): Judgement {
   };
 }
 
-function unservedGroup(notice: Notice, { groups }: Pick<Status, 'groups'>, now: number): Judgement {
+function unservedGroup(notice: Notice, { groups, nodes }: Pick<Status, 'groups' | 'nodes'>, now: number): Judgement {
   const group = groups[notice.group ?? ''];
   if (group === undefined) return { kind: 'forget' };
   const service = serviceOf(group);
   if (service === 'served' || service === 'stopped') return { kind: 'forget' };
+  const needsOperator =
+    AWAITS_CONFIRM_DEAD.includes(group.reasonCode) && nodes[group.owner ?? '']?.maintenance === undefined;
   // The group may still run on an owner that is cut off, which has its own alert.
-  if (service === 'unheard') return waitOn(notice, now);
+  if (service === 'unheard' && !needsOperator) return waitOn(notice, now);
   const lastedMs = now - Date.parse(notice.at);
   const isRecovering = service === 'changing' || successor(group) !== undefined || areCandidatesUnknown(group);
   const withinMs = service === 'changing' ? STARTED_WITHIN_MS : TAKEN_WITHIN_MS;

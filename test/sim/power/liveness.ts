@@ -51,13 +51,14 @@ export function missedFencing(rack: Rack, status: Status): string | undefined {
       continue;
     const confirmed = decide(state, { type: 'confirm-dead', node }, now).state;
     const { groups } = statusOf(confirmed, now);
-    for (const [name, { state: shown, reason, paused }] of Object.entries(status.groups)) {
+    for (const [name, { state: shown, reason, reasonCode, paused }] of Object.entries(status.groups)) {
       const group = confirmed.durable.groups[name];
       if (group === undefined || unfencedNodes(confirmed, group).length > 0) continue;
       const before = state.durable.groups[name] ?? group;
       const { lease } = before;
       // O6: the owner died before it learned that a pause is over, so its lease has not expired
-      if (lease?.rest !== undefined && currentOwner(state, before, now) === node) continue;
+      const isExtended = lease?.rest !== undefined && currentOwner(state, before, now) === node;
+      if (isExtended && reasonCode === 'pause-extension') continue;
       const owners = lease === null || lease.released ? [] : [lease, ...earlierOwnersOf(lease)];
       if (owners.some(({ owner, incarnation }) => owner === node && !rack.referee.coverable.has(incarnation))) continue;
       const couldStart = groups[name]?.candidates.some(({ eligible }) => eligible) === true;

@@ -5,6 +5,7 @@ import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { ABANDONED_MS } from '../../../schemas/limits.ts';
 import { EXTENDS_PAUSED_LEASES } from '../../../schemas/wire/capabilities.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
+import { judge } from '../../webhooks/attention.ts';
 import { statusOf } from '../cluster-status.ts';
 import { restart } from '../decide.ts';
 import type { CoordinatorEvent } from '../model/events.ts';
@@ -113,6 +114,32 @@ test('removing the owner reports that no node gets the group before the pause en
   equal(remove().includes('pause'), false, 'it relies on none yet');
   cluster.names(HOUR);
   match(remove(), /; db not before \S+, because of a pause: end that first\)$/);
+});
+
+test('the loss of an owner with a pause extension alerts once the pause or maintenance is over', () => {
+  const cases = [
+    [pause, resume],
+    [maintenance, { type: 'node-ready', node: 'alice' }],
+  ] as const;
+  for (const [begin, end] of cases) {
+    const cluster = new Paused(begin);
+    cluster.names(HOUR);
+    const notice = {
+      cluster: 'shop',
+      seq: 1,
+      kind: 'group.waiting',
+      group: 'db',
+      at: new Date(cluster.now).toISOString(),
+      detail: '',
+    };
+    const judgement = () => {
+      equal(cluster.isGranted(20 * TAKEOVER_MS), false);
+      return judge(notice, statusOf(cluster.state, cluster.now), cluster.now);
+    };
+    equal(judgement().kind, 'wait', begin.type);
+    cluster.handle(end);
+    match(judgement().notice?.detail ?? '', /holdfast confirm-dead alice/, begin.type);
+  }
 });
 
 describe('after the end of a pause nobody is granted the group', () => {

@@ -158,10 +158,11 @@ function lastOwner(state: ClusterState, group: GroupRecord, owner: string, now: 
   // An older agent reports the pause extension as its lease duration.
   const isLong = group.lease?.rest !== undefined || (group.lease?.leaseMs ?? 0) > MAX_LEASE_MS;
   const another = liveNode(state, owner) !== undefined && lostSince(state, owner, now) === undefined;
+  const isUnfenced = !another && unfencedNodes(state, group).includes(owner);
   if (!isLong || group.lease?.provenDeadAt !== null) {
     const is = another ? `${owner} has restarted` : lost;
     const code = another ? 'owner-restarted' : 'owner-lost';
-    const after = `${is}; when its lease has expired${!another && unfencedNodes(state, group).includes(owner) ? ' and it is proven off' : ''},`;
+    const after = `${is}; when its lease has expired${isUnfenced ? ' and it is proven off' : ''},`;
     return { code, is, ending: `${is}; its lease must expire`, after } as const;
   }
   const who = another ? `another machine reports as ${owner}; the one before is lost` : lost;
@@ -169,7 +170,8 @@ function lastOwner(state: ClusterState, group: GroupRecord, owner: string, now: 
   const is = `${who} and may still run it${isFrozen ? '' : ', as it does not know that the pause is over'}`;
   const at = iso(now + remainingMs(state, group, now));
   const ending = `${is}; its lease expires at ${at}, ${atOnceIfOff(owner)}`;
-  return { code: another ? 'owner-replaced' : 'pause-extension', is, ending, after: `${ending}; then` } as const;
+  const after = `${ending}; then${isUnfenced ? ', once it is proven off,' : ''}`;
+  return { code: another ? 'owner-replaced' : 'pause-extension', is, ending, after } as const;
 }
 
 /** Describes the wait for a silent owner. Undefined if the owner reports, or there is none. */

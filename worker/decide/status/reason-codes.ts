@@ -8,7 +8,7 @@ type OwnerCode = 'owner-lost' | 'owner-left' | 'owner-restarted' | 'owner-replac
 type RunCode = 'releasing' | 'awaits-standby' | 'restarting' | 'owner-reported' | 'check-failing' | 'need-unmet';
 type PlacementCode = Reason['rule'] | 'no-eligible-node' | 'claimant-waits' | 'stop-unconfirmed' | 'awaits-fencing';
 type InstanceCode = 'instances-down' | 'replication-unhealthy' | 'no-quorum';
-type GroupCode = OwnerCode | RunCode | PlacementCode | InstanceCode;
+export type GroupCode = OwnerCode | RunCode | PlacementCode | InstanceCode;
 
 export type Shown =
   | Readonly<{ state: GroupState; reasonCode?: never; reason?: never; reasonParts?: never }>
