@@ -1,12 +1,16 @@
 /** A simulated cluster: its hosts, its coordinator and the networks between them. */
 
+import { awaitsOnlyDocument } from '../../messages/restored.ts';
 import type { CoordinatorLocation } from '../../node-agent/link/index.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import type { LeaseTiming } from '../../schemas/lease-timing.ts';
 import type { DownMessage } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
+import { restoreBlocker } from '../../worker/decide/index.ts';
+import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
 import { type ClusterKind, VariedKind } from './clusters.ts';
 import { Coordinator } from './coordinator.ts';
+import { isSameConfig } from './coordinator-disk.ts';
 import { Database } from './databases/database.ts';
 import { DatabaseKind } from './databases/kind.ts';
 import { configOf, type Document, keysOf } from './document.ts';
@@ -133,7 +137,28 @@ export class Cluster {
   apply(document = this.#document ?? this.kind.document(), trialMs?: number): void {
     const config = configOf(this.#withFeatures(document));
     const trial = trialMs === undefined ? {} : { trial: { forMs: trialMs, operation: this.operation() } };
-    if (this.coordinator.act({ type: 'apply', config, ...trial })) this.#countKeys(document);
+    if (this.#mayApply(config) && this.coordinator.act({ type: 'apply', config, ...trial })) this.#countKeys(document);
+  }
+
+  /** After a restore, the API refuses some documents, and creates no revision for the stored one. */
+  #mayApply(config: Config): boolean {
+    this.coordinator.resume();
+    const state = this.coordinator.wake();
+    if (state?.durable.restored == null) return true;
+    const isStored = isSameConfig(state.durable.config, config);
+    const blocker = restoreBlocker(state, isStored);
+    if (blocker === undefined) return !isStored;
+    this.world.count('apply refused after a restore');
+    this.world.note('operator', () => `apply: ${blocker}`);
+    return false;
+  }
+
+  /** Applies the desired document. After a restore, confirms the stored one instead if that is the only open choice. */
+  chooseDocument(): void {
+    this.apply();
+    const { state } = this.coordinator;
+    if (state?.durable.restored?.confirmed !== false || !isSameConfig(state.durable.config, this.config)) return;
+    if (awaitsOnlyDocument(missingSinceRestore(state))) this.coordinator.act({ type: 'confirm-history' });
   }
 
   #countKeys(document: Document): void {

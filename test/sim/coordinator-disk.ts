@@ -2,6 +2,7 @@
  * The coordinator's disk: the product's own tables on Node's SQLite. A write takes time, may fail, and may be lost with
  * its writer. The data may be restored from an older snapshot.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { CopyPage } from '../../schemas/api/copy.ts';
 import type { Config } from '../../schemas/document/config.ts';
 import { CopySource } from '../../worker/cluster/copy/source.ts';
@@ -17,6 +18,10 @@ const MAX_SNAPSHOTS = 64;
 
 /** A stand-in for a document's text that can be read back without the document parser. */
 export const textOf = (config: Config | null) => JSON.stringify(config);
+
+/** Compares documents as they are stored. */
+export const isSameConfig = (a: Config | null, b: Config | null) =>
+  isDeepStrictEqual(JSON.parse(textOf(a)), JSON.parse(textOf(b)));
 
 export class StorageError extends Error {}
 

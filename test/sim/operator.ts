@@ -1,11 +1,11 @@
 /** An operator who arrives when the faults have ended, and follows the manual until everything runs. */
 
-import { isDeepStrictEqual } from 'node:util';
 import { incarnationsAlone } from '../../worker/decide/leases/abstentions.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
 import { earlierOwnerNames } from '../../worker/decide/leases/voters.ts';
 import type { Cluster } from './cluster.ts';
 import { VariedKind } from './clusters.ts';
+import { isSameConfig } from './coordinator-disk.ts';
 import { acceptLoss, moveIfAsked, repairInstances } from './databases/operator.ts';
 import { EditedKind } from './editor.ts';
 import { adoptFrom } from './faults/replacement.ts';
@@ -21,8 +21,7 @@ const PRIMARY_TIMEOUT_MS = 45_000;
 /** True if the desired document is in force, and no node has a later one. */
 export function isApplied({ coordinator, config: wanted }: Cluster): boolean {
   const { config = null, restored, revision = 0 } = coordinator.state?.durable ?? {};
-  const isSame = isDeepStrictEqual(JSON.parse(JSON.stringify(config)), JSON.parse(JSON.stringify(wanted)));
-  return isSame && (restored?.revision ?? 0) <= revision;
+  return isSameConfig(config, wanted) && (restored?.revision ?? 0) <= revision;
 }
 
 export class Operator {
@@ -99,7 +98,7 @@ export class Operator {
   #undoOrders(): void {
     const cluster = this.#cluster;
     const { coordinator } = cluster;
-    if (!isApplied(cluster)) cluster.apply();
+    if (!isApplied(cluster)) cluster.chooseDocument();
     const { nodes = {}, groups = {} } = coordinator.state?.durable ?? {};
     for (const { name, mode, maintenance, slot, removed } of Object.values(nodes))
       if (!removed && (mode !== 'ready' || maintenance !== null || slot !== undefined))

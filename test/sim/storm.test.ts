@@ -59,6 +59,7 @@ const AIMS = {
 /** Situations that must occur at least once, with the faults that cause them. */
 const RARE = {
   'operation: confirmHistory': ['confirm-history', 'cluster-restore', 'long-absence'],
+  'apply refused after a restore': ['cluster-restore', 'restore-elsewhere'],
   'left with groups running': ['leave'],
   'guard replaced in a pause': ['hands-off', 'guard-lost'],
   'watchdog reset': ['kernel-hangs', 'agent-pause', 'hanging-stops', 'isolation'],

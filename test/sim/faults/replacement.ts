@@ -103,7 +103,7 @@ export const REPLACEMENT: Kinds = {
     const pages = coordinator.disk.pages();
     faults.later(20_000, () => {
       if (coordinator !== cluster.coordinator || coordinator.wake() === undefined) return;
-      if (coordinator.restoreBackup(pages)) faults.later(10_000, () => cluster.apply());
+      if (coordinator.restoreBackup(pages)) faults.later(10_000, () => cluster.chooseDocument());
     });
   },
   'coordinator-adopt': (faults) => replace(faults),
