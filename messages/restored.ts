@@ -1,5 +1,6 @@
 /** Texts for a restored or replacement coordinator that grants no leases yet. */
 import type { Status } from '../schemas/api/status.ts';
+import type { Fix } from './note.ts';
 
 type Restored = Pick<NonNullable<Status['restored']>, 'waitingFor' | 'revision' | 'gathers'>;
 
@@ -35,6 +36,28 @@ export function restoredWaitsFor({ waitingFor, revision, gathers }: Restored): s
 export const awaitsOnlyDocument = ({ waitingFor, revision, gathers }: Restored): boolean =>
   waitingFor.length === 0 && revision !== undefined && gathers?.later === undefined;
 
+/** The next step: for `status` a condition and a fix, for `doctor` one line. */
+export function restoredRemedy(restored: Restored): { condition: string; fix: Fix; doctor: string } {
+  const later = restored.gathers?.later;
+  if (later !== undefined) {
+    const advice = `holdfast coordinator adopt URL --token-file FILE, on ${later}`;
+    const condition = 'Adopt the snapshot first, because `confirm-history` would discard it';
+    return { condition, fix: { advice }, doctor: advice };
+  }
+  const command = 'holdfast cluster confirm-history';
+  return awaitsOnlyDocument(restored)
+    ? {
+        condition: 'To use the restored document instead',
+        fix: { command },
+        doctor: `holdfast apply FILE; or, to use the restored document: ${command}`,
+      }
+    : {
+        condition: 'Only for nodes that are off',
+        fix: { command },
+        doctor: `start the agents it waits for; or, sure that nothing runs there: ${command}`,
+      };
+}
+
 /** Why `apply` refuses a document while a newer snapshot awaits adoption. */
 export const laterSnapshotRefusal = (node: string): string =>
   `${node} has a newer recovery snapshot, which a new revision would discard. ` +
@@ -48,4 +71,4 @@ export const restoredDocumentRefusal = (revision: number): string =>
 
 /** Qualifies a plan, which compares only with the restored document. */
 export const laterRevisionCaveat = (revision: number): string =>
-  `replaces revision ${revision}, which only the nodes know: this plan may omit interruptions`;
+  `this replaces revision ${revision}, which only the nodes know, so the plan may omit interruptions`;

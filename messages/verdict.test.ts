@@ -128,6 +128,10 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
       notes: [/waiting for bob\. Only for nodes that are off: -> holdfast cluster confirm-history$/],
     },
   ],
+  'a newer recovery snapshot is to be adopted before any confirmation': [
+    { ...healthy, restored: { since: healthy.at, waitingFor: ['carol'], gathers: { later: 'bob' } } },
+    { notes: [/would discard it: -> holdfast coordinator adopt URL --token-file FILE, on bob$/] },
+  ],
   'a new coordinator knows of a node only that it is a member': [
     {
       ...healthy,

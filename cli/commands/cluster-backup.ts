@@ -181,6 +181,7 @@ function remediesFor({ waitingFor, revision, gathers }: Restored): string[] {
       'if the cluster was deleted, or missing for an hour, its agents back off for up to five minutes; to end that, on one node: systemctl restart holdfast',
     ],
     [waitingFor.length > 0, 'for a node that is off, and only then: holdfast cluster confirm-history'],
+    [gathers?.later !== undefined, 'adopt first if you need those changes: `confirm-history` discards them'],
   ];
   return remedies.flatMap(([applies, text]) => (applies ? [`-> ${text}`] : []));
 }

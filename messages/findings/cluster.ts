@@ -1,7 +1,7 @@
 /** Findings about the coordinator and the cluster as a whole. */
 import { formatElapsed } from '../../schemas/duration.ts';
 import { shellWord } from '../../schemas/phrases.ts';
-import { awaitsOnlyDocument, restoredText, restoredTitle, restoredWaitsFor } from '../restored.ts';
+import { restoredRemedy, restoredText, restoredTitle, restoredWaitsFor } from '../restored.ts';
 import { exceedsWording } from '../usage.ts';
 import { placesOf, placeWording } from '../warnings.ts';
 import { scoped } from './entry.ts';
@@ -36,19 +36,17 @@ export const CLUSTER_FINDINGS = {
     page: 'alarm',
     check: 'history',
     find: ({ status }) => status.restored,
-    text: (restored) => ({
-      title: restoredTitle(restored, restored.since),
-      effect: `waiting for ${restoredWaitsFor(restored)}. ${awaitsOnlyDocument(restored) ? 'To use the restored document instead' : 'Only for nodes that are off'}:`,
-      fix: { command: 'holdfast cluster confirm-history' },
-    }),
+    text: (restored) => {
+      const { condition, fix } = restoredRemedy(restored);
+      return {
+        title: restoredTitle(restored, restored.since),
+        effect: `waiting for ${restoredWaitsFor(restored)}. ${condition}:`,
+        fix,
+      };
+    },
     summary: (_, { gathers }) =>
       gathers === undefined ? 'the coordinator was restored and grants nothing' : 'a new coordinator waits for nodes',
-    doctor: (_, restored) => ({
-      detail: restoredText(restored, restored.since),
-      fix: awaitsOnlyDocument(restored)
-        ? 'holdfast apply FILE; or, to use the restored document: holdfast cluster confirm-history'
-        : 'start the agents it waits for; or, sure that nothing runs there: holdfast cluster confirm-history',
-    }),
+    doctor: (_, restored) => ({ detail: restoredText(restored, restored.since), fix: restoredRemedy(restored).doctor }),
     blocksUpgrade: () => ({
       detail: 'was restored, and each restart begins its wait for the nodes again',
       fix: 'holdfast status',

@@ -9,6 +9,7 @@
 import type { Plan } from '../../schemas/api/api.ts';
 import type { Status, StatusResponse } from '../../schemas/api/status.ts';
 import { adviceOf, type Note, noteOf } from '../note.ts';
+import { laterRevisionCaveat } from '../restored.ts';
 import { doubtText, placesOf } from '../warnings.ts';
 import { CLUSTER_FINDINGS } from './cluster.ts';
 import type { Occurrence, Traits } from './entry.ts';
@@ -78,11 +79,12 @@ export function withFindings(status: Status): StatusResponse {
 
 /** The warnings of a plan. Those that do not prevent an `apply` come last, where they are hardest to miss. */
 export function planNotes(plan: Plan): (Note & { readonly isSevere?: true })[] {
-  const { doubts = {}, risks = {}, unchecked = [], coordinator } = plan;
+  const { doubts = {}, risks = {}, unchecked = [], laterRevision, coordinator } = plan;
   return [
     ...Object.entries(doubts).map(([group, doubt]) => noteOf({ predicate: doubtText(doubt) }, group)),
     ...Object.entries(risks).map(([group, risk]) => CATALOGUE['runs-twice'].note(risk, group)),
     ...unchecked.map((node) => CATALOGUE.unchecked.note({}, node)),
+    ...(laterRevision === undefined ? [] : [noteOf({ title: laterRevisionCaveat(laterRevision) })]),
     ...placesOf(coordinator).map((place) => ({ ...CATALOGUE.coordinator.note(place), isSevere: true as const })),
   ];
 }

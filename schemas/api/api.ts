@@ -128,6 +128,8 @@ export const planSchema = z.object({
   doubts: z.record(z.string(), groupPreflightSchema).optional(),
   /** Nodes whose agents are too old to run the document's checks, if any. */
   unchecked: z.array(nameSchema).optional(),
+  /** After a restore: the revision that only the nodes know. `effects` does not compare with it. */
+  laterRevision: z.int().optional(),
   /** As in `status`. */
   coordinator: coordinatorPlaceSchema.optional(),
   /** Present while the current document is unconfirmed. In the response to an apply, it is about the new document. */

@@ -28,8 +28,8 @@ export function Planned({ plan, document, isAllowed, isBusy, status, onApply, on
     <Card title="What this would do">
       <ul class="why">
         {changed.map((effect) => (
-          <Entry key={effect.group} shape={interrupts(effect) ? 'warn' : 'off'}>
-            <b>{effect.group}</b> {EFFECTS[effect.effect]}
+          <Entry key={`${effect.group} ${effect.detail}`} shape={interrupts(effect) ? 'warn' : 'off'}>
+            <b>{effect.group === '*' ? 'The cluster' : effect.group}</b> {EFFECTS[effect.effect]}
             <small class="line">{localTimesIn(status, effect.detail)}</small>
           </Entry>
         ))}

@@ -2,7 +2,6 @@
 
 import { reasonText } from '../../../messages/reasons.ts';
 import { hasCode, refuses, UNMET } from '../../../messages/refusals.ts';
-import { laterRevisionCaveat } from '../../../messages/restored.ts';
 import type { Plan } from '../../../schemas/api/api.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { Config, GroupConfig } from '../../../schemas/document/config.ts';
@@ -98,8 +97,7 @@ export function planChange(
   const leaseOf = ({ timing, autoLease }: Config) => JSON.stringify([timing, autoLease]);
   if (before !== null && leaseOf(before) !== leaseOf(config)) atNextRenewal('lease timing');
   if (before !== null && before.abstainAfterMs !== config.abstainAfterMs) atNextRenewal('`outage.abstainAfter`');
-  const later = missingSinceRestore(state).revision;
-  if (later !== undefined) effects.push({ group: '*', effect: 'settings', detail: laterRevisionCaveat(later) });
+  const laterRevision = missingSinceRestore(state).revision;
   const unchecked = uncheckedNodes(state, config);
   effects.sort((a, b) => order.indexOf(a.effect) - order.indexOf(b.effect));
   return {
@@ -109,6 +107,7 @@ export function planChange(
     effects,
     ...(Object.keys(risks).length === 0 ? {} : { risks }),
     ...(unchecked.length === 0 ? {} : { unchecked }),
+    ...(laterRevision === undefined ? {} : { laterRevision }),
   };
 }
 

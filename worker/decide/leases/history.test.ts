@@ -1,6 +1,7 @@
 /** C7: how a coordinator detects restored data, and what it does with owners that this data does not know of. */
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { planNotes } from '../../../messages/findings/index.ts';
 import { laterRevisionCaveat } from '../../../messages/restored.ts';
 import { LEASE_PROFILES } from '../../../schemas/lease-timing.ts';
 import { VOTER_LOST_MS } from '../../../schemas/limits.ts';
@@ -252,8 +253,8 @@ describe('C7: restored data', () => {
       );
     deepEqual(interrupted({ db: ALL }), ['shop']);
     deepEqual(interrupted({ db: ALL, shop: ALL }), []);
-    const { effects } = planChange(cluster.state, 'old', 'new', config({ db: ALL }));
-    equal(effects.find(({ group }) => group === '*')?.detail, laterRevisionCaveat(7));
+    const plan = planChange(cluster.state, 'old', 'new', config({ db: ALL }));
+    equal(planNotes({ ...plan, diff: '' }).at(-1)?.text, laterRevisionCaveat(7));
   });
 
   test('is also detected by a later document alone, which the nodes keep', () => {

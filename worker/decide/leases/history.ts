@@ -228,12 +228,16 @@ export function missingSinceRestore(state: ClusterState) {
   };
 }
 
-/** The member with the newest recovery snapshot, if that is later than the one this coordinator started from. */
+/**
+ * The member with the newest recovery snapshot, if that is later than the one this coordinator started from. Among
+ * equal snapshots, a node that is not lost comes first.
+ */
 function nodeWithLaterSnapshot({ durable, volatile }: ClusterState): string | undefined {
   const began = durable.restored?.gathers?.spare;
+  const lostRank = (node: string) => Number(durable.nodes[node]?.lost);
   const [newest] = Object.entries(volatile.nodes)
     .flatMap(([node, { spare }]) => (spare == null || durable.nodes[node]?.removed !== false ? [] : [{ node, spare }]))
-    .sort((a, b) => compareSnapshots(b.spare, a.spare));
+    .sort((a, b) => compareSnapshots(b.spare, a.spare) || lostRank(a.node) - lostRank(b.node));
   return began !== undefined && newest !== undefined && isLaterSnapshot(newest.spare, began) ? newest.node : undefined;
 }
 

@@ -409,3 +409,13 @@ test('no new document is accepted until the newest recovery snapshot is adopted'
   cluster.handle({ type: 'adopt', adoption, config: DOCUMENT });
   equal(restoreBlocker(cluster.state, false), undefined);
 });
+
+test('of two nodes with the newest recovery snapshot, the one that still reports is named', () => {
+  const cluster = adopted();
+  const newer = { revision: 5, spare: '7.1700000009000.fedcba9876543210', epochs: {} };
+  switches(cluster, 'bob', newer);
+  switches(cluster, 'carol', newer);
+  cluster.tickAfter(60_000);
+  switches(cluster, 'carol', newer);
+  equal(statusOf(cluster.state, cluster.now).restored?.gathers?.later, 'carol');
+});
