@@ -71,7 +71,7 @@ export const concernsAlarm = ({ kind, severity }: Pick<Notice, 'kind' | 'severit
 
 /** By event kind, the other subjects of its node that it resolves, because their own resolution may never come. */
 const ALSO_RESOLVED: Readonly<Record<string, RegExp>> = {
-  'node.removed': /^(refuses|copy|warning|watchdog|device|fence)\//,
+  'node.removed': /^(refuses|copy|warning|watchdog|device|fence|slot)\//,
   'node.returned': /^fence\//,
   'device.healthy': /^fence\//,
 };

@@ -21,35 +21,35 @@ const SHORT_MS = HOUR_MS / 4;
  */
 const MAX_CLOCK_SKEW_MS = 5 * 60_000;
 
-const NAMES: Readonly<Record<string, string>> = {
-  incident: 'HoldfastFailover',
-  'split-brain': 'HoldfastSplitBrain',
-  refuses: 'HoldfastNodeRefuses',
-  copy: 'HoldfastCopyBehind',
-  watchdog: 'HoldfastWatchdogTaken',
-  device: 'HoldfastPowerDevice',
-  fence: 'HoldfastFencing',
-  group: 'HoldfastGroup',
-  node: 'HoldfastNode',
+type Label = 'incident' | 'group' | 'node' | 'resource' | 'via';
+
+/** By the first part of an alarm's subject: the alert's name, and the labels that identify the subject. */
+const ALERTS: Readonly<Record<string, readonly [name: string, ...labels: Label[]]>> = {
+  incident: ['HoldfastFailover', 'incident', 'group'],
+  'split-brain': ['HoldfastSplitBrain', 'group', 'resource'],
+  refuses: ['HoldfastNodeRefuses', 'node'],
+  copy: ['HoldfastCopyBehind', 'group', 'node', 'resource'],
+  warning: ['HoldfastResourceWarning', 'group', 'node', 'resource'],
+  watchdog: ['HoldfastWatchdogTaken', 'node'],
+  device: ['HoldfastPowerDevice', 'node', 'via'],
+  fence: ['HoldfastFencing', 'node'],
+  slot: ['HoldfastSlotOverdue', 'node'],
+  group: ['HoldfastGroup', 'group'],
+  node: ['HoldfastNode', 'node'],
 };
 
 /** Alertmanager identifies an alert by its labels, so they must be stable for one subject. */
 function labelsOf(notice: Notice): Record<string, string> {
   const { cluster, group, lease = group, node, resource, incident, kind } = notice;
-  const [about = kind, , via = ''] = subjectOf(notice).split('/');
-  const alertname = NAMES[about];
-  if (alertname === undefined) return { alertname: 'HoldfastEvent', cluster, kind };
-  const labels = { alertname, cluster };
-  const isOfNode = ['refuses', 'copy', 'node', 'watchdog', 'device', 'fence'].includes(about);
-  const isOfResource = about === 'split-brain' || about === 'copy';
-  return {
-    ...labels,
-    ...(incident === undefined ? {} : { incident }),
-    ...(about === 'refuses' || lease === undefined ? {} : { group: lease }),
-    ...(isOfNode && node !== undefined ? { node } : {}),
-    ...(about === 'device' ? { via } : {}),
-    ...(isOfResource && resource !== undefined ? { resource } : {}),
-  };
+  const [about = kind, , via] = subjectOf(notice).split('/');
+  const alert = ALERTS[about];
+  if (alert === undefined) return { alertname: 'HoldfastEvent', cluster, kind };
+  const [alertname, ...names] = alert;
+  // A warning's subject has the group's current name.
+  const values = { incident, group: about === 'warning' ? group : lease, node, resource, via };
+  const labels: Record<string, string> = { alertname, cluster };
+  for (const name of names) if (values[name] !== undefined) labels[name] = values[name];
+  return labels;
 }
 
 function lastsMs(notice: Notice): number {

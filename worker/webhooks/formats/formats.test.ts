@@ -1,6 +1,8 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Notice, WebhookFormat } from '../../../schemas/api/webhook.ts';
+import { eventKinds } from '../../../schemas/events.ts';
+import { resolutionsFor, subjectOf } from './alarm.ts';
 import { authorization, FORMATS } from './index.ts';
 
 const failedOver: Notice = {
@@ -195,6 +197,30 @@ test('alertmanager: an alert is resolved by its labels, which do not depend on t
     ],
     'it is served again, if not wholly',
   );
+});
+
+test('alertmanager: notices have the same labels exactly if they have the same subject', () => {
+  const places = [
+    { node: 'alice' },
+    { node: 'bob' },
+    { node: 'bob', group: 'web', resource: 'ip' },
+    { node: 'bob', group: 'web', resource: 'disk' },
+    { node: 'bob', group: 'db', resource: 'ip' },
+  ];
+  const pairs = eventKinds
+    .flatMap((kind) => places.map((place) => ({ ...failedOver, group: undefined, kind, ...place })))
+    .filter((notice) => subjectOf(notice).includes('/'))
+    .map((notice) => [
+      subjectOf(notice),
+      JSON.stringify({ ...bodyOf('alertmanager', notice)[0].labels, severity: undefined }),
+    ]);
+  const [labelsOf, subjectWith] = [new Map(pairs), new Map(pairs.map(([subject, labels]) => [labels, subject]))];
+  for (const [subject, labels] of pairs) deepEqual([subjectWith.get(labels), labelsOf.get(subject)], [subject, labels]);
+});
+
+test('the removal of a node resolves the alarm of its overdue slot', () => {
+  const of = (kind: string) => ({ ...failedOver, group: undefined, kind });
+  deepEqual(resolutionsFor(of('node.removed'), [of('slot.overdue')]).map(subjectOf), ['slot/bob']);
 });
 
 test('only a token or a user with a password is sent as authorization', () => {
