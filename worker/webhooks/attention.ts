@@ -112,8 +112,8 @@ function unservedGroup(notice: Notice, { groups, nodes }: Pick<Status, 'groups' 
   if (group === undefined) return { kind: 'forget' };
   const service = serviceOf(group);
   if (service === 'served' || service === 'stopped') return { kind: 'forget' };
-  const needsOperator =
-    AWAITS_CONFIRM_DEAD.includes(group.reasonCode) && nodes[group.owner ?? '']?.maintenance === undefined;
+  if (group.reasonCode === 'maintenance' && nodes[group.owner ?? '']?.state === 'lost') return waitOn(notice, now);
+  const needsOperator = AWAITS_CONFIRM_DEAD.includes(group.reasonCode);
   // The group may still run on an owner that is cut off, which has its own alert.
   if (service === 'unheard' && !needsOperator) return waitOn(notice, now);
   const lastedMs = now - Date.parse(notice.at);
@@ -121,7 +121,8 @@ function unservedGroup(notice: Notice, { groups, nodes }: Pick<Status, 'groups' 
   const withinMs = service === 'changing' ? STARTED_WITHIN_MS : TAKEN_WITHIN_MS;
   if (isRecovering && lastedMs < withinMs)
     return { kind: 'wait', forMs: Math.min(RECHECK_MIN_MS, withinMs - lastedMs) };
-  const detail = service === 'changing' ? `${group.owner ?? 'its node'} is still starting it` : group.reason;
+  const isStarting = service === 'changing' && group.state !== 'stopping' && !needsOperator;
+  const detail = isStarting ? `${group.owner ?? 'its node'} is still starting it` : group.reason;
   const drained = drainedFor(group);
   const fix =
     drained === undefined || service === 'changing' ? '' : `: \`holdfast node ready ${drained}\` lets it run there`;

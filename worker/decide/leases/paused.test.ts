@@ -137,8 +137,13 @@ test('the loss of an owner with a pause extension alerts once the pause or maint
       return judge(notice, statusOf(cluster.state, cluster.now), cluster.now);
     };
     equal(judgement().kind, 'wait', begin.type);
+    cluster.handle({ ...begin, forMs: 2 * HOUR });
+    equal(judgement().kind, 'wait', `a longer ${begin.type}`);
     cluster.handle(end);
     match(judgement().notice?.detail ?? '', /holdfast confirm-dead alice/, begin.type);
+    cluster.handle({ type: 'group-stop', group: 'db', operation: 'op_stop' });
+    cluster.now += HOUR / 10;
+    match(judgement().notice?.detail ?? '', /holdfast confirm-dead alice/, 'also while it is to stop');
   }
 });
 
