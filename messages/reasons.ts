@@ -100,7 +100,8 @@ export function fixCommand(reason: Reason, { group = 'GROUP', node = 'NODE' }: A
     case 'group-paused':
       return `holdfast group resume ${group}`;
     case 'restored':
-      return 'holdfast cluster confirm-history';
+      // it would discard a newer recovery snapshot
+      return reason.gathers?.later === undefined ? 'holdfast cluster confirm-history' : undefined;
     default:
       return undefined;
   }
@@ -215,7 +216,7 @@ export function richReason(reason: Reason, about: About): RichText {
         ? `${reason.node} ranks higher`
         : rich`${reason.runs.join(', ')} of it runs on ${reason.node} already, which ${reason.detail ?? 'cannot take it'}; fix that, and it is adopted in place, or stop it there; \`holdfast move ${group} --to NODE\` starts it elsewhere all the same, and then it is stopped on ${reason.node}`;
     case 'restored':
-      return rich`${restoredText(reason)}, or ${command}`;
+      return reason.gathers?.later === undefined ? rich`${restoredText(reason)}, or ${command}` : restoredText(reason);
     case 'instance-new':
       if (reason.looking === true)
         return `${reason.waitingFor.join(', ')} may run it already and has not probed it yet; waiting for another ${(reason.remainingMs / 1000).toFixed(1)} s at most`;

@@ -130,7 +130,7 @@ const CASES: Readonly<Record<string, readonly [Status, Expected]>> = {
   ],
   'a newer recovery snapshot is to be adopted before any confirmation': [
     { ...healthy, restored: { since: healthy.at, waitingFor: ['carol'], gathers: { later: 'bob' } } },
-    { notes: [/would discard it: -> holdfast coordinator adopt URL --token-file FILE, on bob$/] },
+    { notes: [/would discard it: -> holdfast coordinator adopt URL --token-file FILE, on bob; .* node remove bob$/] },
   ],
   'a new coordinator knows of a node only that it is a member': [
     {

@@ -11,6 +11,7 @@ import { identityFiles, StateFile } from '../../node-agent/state/index.ts';
 import type { RecoverySnapshot } from '../../schemas/wire/recovery-snapshot.ts';
 import { rawPublicKey } from '../../schemas/wire/session.ts';
 import { ADMIN_TOKEN, type Coordinator, documentOf, startCoordinator } from '../../test/coordinator/harness.ts';
+import { TestNode } from '../../test/coordinator/node.ts';
 import { ran } from '../testing/terminal.ts';
 
 /** Nothing listens there. */
@@ -44,6 +45,7 @@ test('a machine without a recovery snapshot gets advice', async () => {
 
 test('a node uploads its recovery snapshot and switches to the new coordinator', async () => {
   const publicKey = rawPublicKey(createPrivateKey(await readFile(identityFiles(stateDir).key)));
+  const bob = await TestNode.make(coordinator.origin, 'shop', 'bob');
   const snapshot: RecoverySnapshot = {
     version: '1.1.0123456789abcdef',
     cluster: 'shop',
@@ -52,7 +54,10 @@ test('a node uploads its recovery snapshot and switches to the new coordinator',
     tokens: [],
     webhooks: true,
     document: documentOf('shop', ['alice', 'bob']),
-    nodes: ['alice', 'bob'].map((name) => ({ name, publicKey, mode: 'ready' })),
+    nodes: [
+      { name: 'alice', publicKey, mode: 'ready' },
+      { name: 'bob', publicKey: bob.publicKey, mode: 'ready' },
+    ],
     groups: [{ name: 'web', desired: 'started' }],
   };
   await new StateFile(stateDir).saveSnapshot(snapshot);
@@ -66,6 +71,12 @@ test('a node uploads its recovery snapshot and switches to the new coordinator',
   const again = await adopt(`${coordinator.origin}/shop`, '--json');
   equal(again.exit, 75);
   equal(JSON.parse(again.out).missing.length, 2);
+
+  bob.clusterKey = (await readNodeFile(stateDir))?.clusterKey;
+  await bob.signedPost('report', bob.report({ history: 'h1', spare: '1.9000.fedcba9876543210' }));
+  const newer = await adopt(coordinator.origin);
+  equal(newer.exit, 75);
+  match(newer.err, /bob has a newer recovery snapshot.*run the same command on bob/s);
 });
 
 test('adopt is refused for another cluster, while the old coordinator is reachable, and for a loopback address', async () => {

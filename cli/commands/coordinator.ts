@@ -58,16 +58,22 @@ async function adopt(setting: Setting, urlText: string, options: { readonly wait
   );
   const request = { query: 'follow', url: url.href, clusterKey: value.clusterKey } as const;
   await switchLocalNode(stateDir, request, 'holdfast doctor --node-only');
-  const missing = await waitForNodes(setting, client, waitMs);
+  const { missing, later } = await waitForNodes(setting, client, waitMs);
   if (value.lostWebhooks)
     io.note('WEBHOOKS ARE GONE: their URLs were known to the lost coordinator alone; holdfast webhook create URL');
   for (const { what } of adoption.spare.timed ?? [])
     io.note(`warning: ${what} will not happen: it was scheduled on the lost coordinator`);
   const { cluster, revision, lostWebhooks } = value;
   const answer = { schema: 'holdfast/adopted/v1', cluster, url: url.href, revision, nodes: value.nodes, missing };
-  if (setting.json || missing.length === 0)
+  if (setting.json || (missing.length === 0 && later === undefined))
     print(setting, { ...answer, lostWebhooks }, 'every node follows it, and leases are renewed');
   io.note(`to make it the default: holdfast context set --url ${url.href} --cluster ${cluster} --token-file FILE`);
+  if (later !== undefined)
+    throw new CliError(
+      EXIT.tryAgain,
+      `${later} has a newer recovery snapshot: groups keep running, and nothing fails over until it is adopted`,
+      { next: `run the same command on ${later}` },
+    );
   if (missing.length > 0)
     throw new CliError(
       EXIT.tryAgain,
@@ -121,8 +127,8 @@ async function requireOldCoordinatorDown({ io, stateDir }: Setting, { url }: Nod
   });
 }
 
-/** @returns the nodes that have not switched to the new coordinator in time. */
-async function waitForNodes({ io }: Setting, client: Client, waitMs: number): Promise<readonly string[]> {
+/** @returns the nodes that have not switched to the new coordinator in time, and the one with a newer snapshot. */
+async function waitForNodes({ io }: Setting, client: Client, waitMs: number) {
   const untilMs = io.now() + waitMs;
   let missing: readonly string[] | undefined;
   for (;;) {
@@ -131,7 +137,7 @@ async function waitForNodes({ io }: Setting, client: Client, waitMs: number): Pr
     for (const name of (missing ?? Object.keys(value.nodes)).filter((one) => !now.includes(one)))
       io.note(`${name} follows it`);
     missing = now;
-    if (now.length === 0 || io.now() >= untilMs) return now;
+    if (now.length === 0 || io.now() >= untilMs) return { missing: now, later: value.restored?.gathers?.later };
     await pause(Math.min(POLL_MS, Math.max(1, untilMs - io.now())));
   }
 }

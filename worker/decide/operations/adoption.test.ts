@@ -400,13 +400,15 @@ test('the scheduled operations of a lost coordinator are reported as lost', () =
 test('no new document is accepted until the newest recovery snapshot is adopted', () => {
   const cluster = adopted();
   const version = '7.1700000009000.fedcba9876543210';
-  equal(restoreBlocker(cluster.state, false), undefined);
+  match(restoreBlocker(cluster.state, false), /^alice, bob, carol may have a newer recovery snapshot/);
   switches(cluster, 'bob', { revision: 4, spare: version, epochs: {} });
   equal(restoreBlocker(cluster.state, true), undefined, 'an unchanged document makes no revision');
   switches(cluster, 'bob', { revision: 5, spare: version, epochs: {} });
   match(restoreBlocker(cluster.state, false), /^bob has a newer recovery snapshot/);
   const adoption = adoptionOf({ spare: snapshotOf({ version, revision: 5 }) });
   cluster.handle({ type: 'adopt', adoption, config: DOCUMENT });
+  match(restoreBlocker(cluster.state, false), /carol may have a newer recovery snapshot/);
+  cluster.handle({ type: 'confirm-history' });
   equal(restoreBlocker(cluster.state, false), undefined);
 });
 
