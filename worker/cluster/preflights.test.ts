@@ -10,10 +10,7 @@ import { startCoordinator } from '../../test/coordinator/harness.ts';
 import type { TestNode, TestSocket } from '../../test/coordinator/node.ts';
 
 const coordinator = await startCoordinator();
-after(async () => {
-  await Promise.all(started.map((agent) => agent.stop()));
-  await coordinator.close();
-});
+after(() => Promise.all(started.map((agent) => agent.stop())).finally(() => coordinator.close()));
 
 const documentOf = (cluster: string, nodes: readonly string[], unit: string) =>
   `cluster: ${cluster}\nnodes: [${nodes.join(', ')}]\ngroups:\n  web:\n    resources:\n      - service: ${unit}\n`;
