@@ -354,4 +354,10 @@ export const FAILED: readonly FailedSeed[] = [
     power: true,
     workloads: true,
   },
+  {
+    bug: 'the simulator did not excuse an ordered stop that an outage had delayed',
+    seed: 66_000_001,
+    database: true,
+    power: true,
+  },
 ];

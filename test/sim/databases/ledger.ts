@@ -51,6 +51,7 @@ export class Ledger {
   readonly #forced = new Set<Branch>();
   /** When an instance last failed or an operator stopped it. An order to stop another may have been in flight. */
   #excusedAt = Number.NEGATIVE_INFINITY;
+  #isStopOrdered = false;
   #primaryCrashedAt = Number.NEGATIVE_INFINITY;
 
   constructor(database: Database) {
@@ -120,8 +121,10 @@ export class Ledger {
   }
 
   /** An operator stops or starts this group. */
-  ordered(group: string): void {
-    if (group === 'store') this.#excusedAt = this.#world.now;
+  ordered(group: string, type: 'group-stop' | 'group-start'): void {
+    if (group !== 'store') return;
+    this.#excusedAt = this.#world.now;
+    this.#isStopOrdered = type === 'group-stop';
   }
 
   demoted(server: Server): void {
@@ -152,7 +155,10 @@ export class Ledger {
     // the last primary keeps its data unless an operator has stopped its group
     const mayStop = this.#last?.server !== server || groups?.db?.desired === 'stopped';
     const isTakenOut = (nodes?.[server.name]?.mode !== 'ready' || !this.#isListed(server)) && mayStop;
-    if (agent?.ending !== false || hasFailed || refuses.size > 0 || isTakenOut) this.#excusedAt = this.#world.now;
+    // a node that was cut off receives the order late
+    const isOrdered = this.#isStopOrdered && groups?.store?.desired === 'stopped';
+    if (agent?.ending !== false || hasFailed || refuses.size > 0 || isTakenOut || isOrdered)
+      this.#excusedAt = this.#world.now;
     this.#excusedAt = Math.max(this.#excusedAt, this.#refusedAt.get(server) ?? Number.NEGATIVE_INFINITY);
     if (lost.length > 0 && this.#world.now - this.#excusedAt > STOP_ORDER_MS && this.accepted === undefined)
       this.#violated(`${server.name} is stopped with the last copy of`, lost);

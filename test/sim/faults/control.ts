@@ -28,7 +28,7 @@ export const CONTROL: Kinds = {
   'group-stop': (faults) => {
     const group = faults.group();
     const act = (type: 'group-stop' | 'group-start') => () => {
-      faults.cluster.database?.ledger.ordered(group);
+      faults.cluster.database?.ledger.ordered(group, type);
       faults.act({ type, group, operation: faults.cluster.operation() });
     };
     forAWhile(faults, 5_000, act('group-stop'), act('group-start'));
