@@ -40,7 +40,7 @@ export const awaitsOnlyDocument = ({ waitingFor, revision, gathers }: Restored):
 export function restoredRemedy(restored: Restored): { condition: string; fix: Fix; doctor: string } {
   const later = restored.gathers?.later;
   if (later !== undefined) {
-    const advice = `holdfast coordinator adopt URL --token-file FILE, on ${later}; if it is permanently gone: holdfast node remove ${later}`;
+    const advice = `holdfast coordinator adopt URL --token-file FILE, on ${later}; if it is permanently gone and powered off: holdfast node remove ${later}`;
     const condition = 'Adopt the snapshot first, because `confirm-history` would discard it';
     return { condition, fix: { advice }, doctor: advice };
   }
@@ -64,10 +64,13 @@ export const laterSnapshotRefusal = (node: string): string =>
   `Run \`holdfast coordinator adopt URL --token-file FILE\` there first; ` +
   `if ${node} is permanently gone, power it off and run \`holdfast node remove ${node}\``;
 
-/** Why `apply` refuses a document while the snapshots of some nodes are unknown. */
-export const unknownSnapshotRefusal = (nodes: readonly string[]): string =>
+/** Why `apply` refuses a document while some nodes' snapshots are unknown. @param revision a later one in use. */
+export const unknownSnapshotRefusal = (nodes: readonly string[], revision: number | undefined): string =>
   `${nodes.join(', ')} may have a newer recovery snapshot, which a new revision would discard. ` +
-  'Repeat once all nodes have reported; for a node that is powered off, run `holdfast cluster confirm-history` first';
+  'Repeat once all nodes have reported; for a node that is powered off, run `holdfast cluster confirm-history` first' +
+  (revision === undefined
+    ? ''
+    : `. That puts the restored document in force instead of revision ${revision}; \`holdfast node remove NODE\` does not`);
 
 /** Why `apply` refuses the restored document. @param revision the one that the nodes use. */
 export const restoredDocumentRefusal = (revision: number): string =>

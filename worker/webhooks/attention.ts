@@ -121,7 +121,8 @@ function unservedGroup(notice: Notice, { groups, nodes }: Pick<Status, 'groups' 
   const withinMs = service === 'changing' ? STARTED_WITHIN_MS : TAKEN_WITHIN_MS;
   if (isRecovering && lastedMs < withinMs)
     return { kind: 'wait', forMs: Math.min(RECHECK_MIN_MS, withinMs - lastedMs) };
-  const isStarting = service === 'changing' && group.state !== 'stopping' && !needsOperator;
+  const isStopping = group.state === 'stopping' || group.reasonCode === 'releasing';
+  const isStarting = service === 'changing' && !isStopping && !needsOperator;
   const detail = isStarting ? `${group.owner ?? 'its node'} is still starting it` : group.reason;
   const drained = drainedFor(group);
   const fix =

@@ -421,3 +421,10 @@ test('of two nodes with the newest recovery snapshot, the one that still reports
   switches(cluster, 'carol', newer);
   equal(statusOf(cluster.state, cluster.now).restored?.gathers?.later, 'carol');
 });
+
+test('a new document is accepted while only agents that store no recovery snapshot are awaited', () => {
+  const cluster = adopted();
+  for (const node of NODES) cluster.report(node, { abilities: undefined, newestOnly: undefined, revision: 5 });
+  deepEqual(statusOf(cluster.state, cluster.now).restored?.waitingFor, NODES);
+  equal(restoreBlocker(cluster.state, false), undefined);
+});
