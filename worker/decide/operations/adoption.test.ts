@@ -427,4 +427,6 @@ test('a new document is accepted while only agents that store no recovery snapsh
   for (const node of NODES) cluster.report(node, { abilities: undefined, newestOnly: undefined, revision: 5 });
   deepEqual(statusOf(cluster.state, cluster.now).restored?.waitingFor, NODES);
   equal(restoreBlocker(cluster.state, false), undefined);
+  cluster.state = { ...cluster.state, volatile: { ...cluster.state.volatile, nodes: {} } };
+  match(restoreBlocker(cluster.state, false), /may have a newer/, 'stored records alone do not exempt a node');
 });
