@@ -360,4 +360,5 @@ export const FAILED: readonly FailedSeed[] = [
     database: true,
     power: true,
   },
+  { bug: 'the simulator did not wait for the abstentions of a lengthened lease', seed: 69_000_097, autoLease: true },
 ];
