@@ -126,6 +126,19 @@ function hasUnmanagedOrphan(state: ClusterState, group: GroupRecord, now: number
   );
 }
 
+/**
+ * A5: true if nodes abstain from an unrecorded lease whose owner runs resources of the group. Restored data that
+ * predates the first grant leaves those running, so `status` asks an operator to stop them.
+ */
+function awaitsManualStop(state: ClusterState, group: GroupRecord, shown: Status['groups'][string], now: number) {
+  return shown.candidates.some(({ node, reasons }) =>
+    reasons.some(
+      (reason) =>
+        reason.rule === 'refuses' && reason.abstains === node && alreadyRunning(state, group, node, now).length > 0,
+    ),
+  );
+}
+
 /** @returns the group's problem; undefined if it runs or is not allowed to. */
 function problemOf(cluster: Cluster, name: string, shown: Status['groups'][string]): string | undefined {
   const { coordinator, world, hosts } = cluster;
@@ -150,6 +163,7 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
       : 'it was removed, but is still on record';
   if (waitReasons(state, name, now).length > 0) return undefined;
   if (shown.state === 'waiting' && hasUnmanagedOrphan(state, group, now)) return undefined;
+  if (shown.state === 'waiting' && awaitsManualStop(state, group, shown, now)) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && cannotRelease(cluster, owner)) return undefined;
   // `missedFencing` checks that no device could end this wait
   const unfenced = shown.powerFenced ? unfencedNodes(state, group) : [];
