@@ -74,6 +74,8 @@ export class Cluster {
   readonly #sockets = new Map<string, Host>();
   /** The coordinator instance with which each host has a session. */
   readonly #sessions = new Map<Host, string>();
+  /** The incarnation of each host's newest report. */
+  readonly #incarnations = new Map<Host, string>();
   /** The probability that a reply with a grant is lost. */
   grantsLost = 0;
   /** Reports of an incarnation may arrive long after it has ended. */
@@ -208,6 +210,7 @@ export class Cluster {
   send(from: Host, report: Report, url: string, receive?: (message: Received) => void): void {
     const sentAt = this.world.now;
     const { agent } = from;
+    this.#incarnations.set(from, report.incarnation);
     const reply = (message: Received) => this.#toHost(from, message, url, receive);
     // a refusal closes the connection of the sending process, and names no report
     const refuse = () =>
@@ -246,9 +249,9 @@ export class Cluster {
     host.switchTransport();
   }
 
-  /** True if the report is late, and a newer incarnation runs on the host by now. */
-  #isFromEndedIncarnation({ guard }: Host, { incarnation, leaseMs }: Report, sentAt: number): boolean {
-    if (guard?.incarnation === undefined || guard.incarnation === incarnation) return false;
+  /** True if the report is late, and the host has had a newer incarnation since (safety.md#stale-data). */
+  #isFromEndedIncarnation(host: Host, { incarnation, leaseMs }: Report, sentAt: number): boolean {
+    if ((host.guard?.incarnation ?? this.#incarnations.get(host)) === incarnation) return false;
     return this.world.now - sentAt > leaseMs / 2;
   }
 
