@@ -2,6 +2,7 @@
 
 import { incarnationsAlone } from '../../worker/decide/leases/abstentions.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
+import { timingOf } from '../../worker/decide/leases/lease.ts';
 import { earlierOwnerNames } from '../../worker/decide/leases/voters.ts';
 import type { Cluster } from './cluster.ts';
 import { VariedKind } from './clusters.ts';
@@ -83,9 +84,10 @@ export class Operator {
         (host.place.url !== coordinator.place.url && host.disk.read('spare.json') === undefined);
       if ((host.hasLeft || (isOverdue && isLost)) && !join(host, coordinator)) this.#powerCycle(node);
       const live = coordinator.state?.volatile.nodes[node];
+      // the stored document may have another timing than the desired one
+      const { renewMs } = timingOf(coordinator.state ?? state);
       const isInContact =
-        live?.incarnation === host.guard?.incarnation &&
-        coordinator.wall() - (live?.lastSeenAt ?? 0) < 100 + this.#cluster.timing.renewMs;
+        live?.incarnation === host.guard?.incarnation && coordinator.wall() - (live?.lastSeenAt ?? 0) < 100 + renewMs;
       if (isInContact && live?.ended === null && clones.some((one) => one.node === node))
         coordinator.act({ type: 'confirm-dead', node });
     }
