@@ -5,6 +5,7 @@ import { force, remove, set } from './source/edits.ts';
 const SESSION_TEST = 'schemas/wire/session.test.ts';
 const TRANSPORT_TEST = 'node-agent/link/transport.test.ts';
 const COORDINATOR_TEST = 'worker/cluster/sessions.test.ts';
+const SUPERSEDED = ['worker/cluster/sockets.test.ts', 'sent before its successor was accepted are refused'] as const;
 
 export const SESSIONS: readonly Mutant[] = [
   {
@@ -90,6 +91,30 @@ export const SESSIONS: readonly Mutant[] = [
     and: force(true),
     why: 'a stolen key keeps working after a rekey or the node’s removal, for as long as the connection stays open',
     check: [COORDINATOR_TEST, 'that the coordinator has closed ignores further messages'],
+  },
+  {
+    name: 'superseded-incarnation',
+    rule: 'transport: replay',
+    guard: 'the transport learns of each accepted incarnation',
+    edit: force(false),
+    why: 'a delayed report of an earlier boot makes an outdated replica eligible',
+    check: SUPERSEDED,
+  },
+  {
+    name: 'superseded-incarnation/sockets',
+    rule: 'transport: replay',
+    guard: 'the sockets of other incarnations are closed',
+    edit: remove(),
+    why: 'a report of an earlier boot arrives on its old connection',
+    check: SUPERSEDED,
+  },
+  {
+    name: 'superseded-incarnation/nonces',
+    rule: 'transport: replay',
+    guard: 'requests that other incarnations have signed are stale',
+    edit: force(false),
+    why: 'a proxy delivers a report of an earlier boot',
+    check: SUPERSEDED,
   },
   {
     name: 'rekey/proof',

@@ -74,12 +74,8 @@ export class Cluster {
   readonly #sockets = new Map<string, Host>();
   /** The coordinator instance with which each host has a session. */
   readonly #sessions = new Map<Host, string>();
-  /** The incarnation of each host's newest report. */
-  readonly #incarnations = new Map<Host, string>();
   /** The probability that a reply with a grant is lost. */
   grantsLost = 0;
-  /** Reports of an incarnation may arrive long after it has ended. */
-  lateIncarnations = false;
   /** The coordinator is lost, or about to be, and the next one is not there yet. */
   isReplacing = false;
   #operations = 0;
@@ -210,15 +206,13 @@ export class Cluster {
   send(from: Host, report: Report, url: string, receive?: (message: Received) => void): void {
     const sentAt = this.world.now;
     const { agent } = from;
-    this.#incarnations.set(from, report.incarnation);
     const reply = (message: Received) => this.#toHost(from, message, url, receive);
     // a refusal closes the connection of the sending process, and names no report
     const refuse = () =>
       this.#toHost(from, { type: 'not-a-member' }, url, receive ?? ((one) => agent?.receive(one, url)));
     this.wan.carry(from.name, COORDINATOR, () => {
       const coordinator = this.#at(url);
-      if (coordinator === undefined || (!this.lateIncarnations && this.#isFromEndedIncarnation(from, report, sentAt)))
-        return;
+      if (coordinator === undefined || coordinator.isFromSupersededIncarnation(report, sentAt)) return;
       if (coordinator.awaitsRestore) return reply({ type: 'rejected', rejection: 'unproven' });
       const verdict = authenticate(from, coordinator);
       if (verdict === 'removed') refuse();
@@ -247,12 +241,6 @@ export class Cluster {
     if (instance === undefined || this.#sessions.get(host) === instance) return;
     this.#sessions.set(host, instance);
     host.switchTransport();
-  }
-
-  /** True if the report is late, and the host has had a newer incarnation since (safety.md#stale-data). */
-  #isFromEndedIncarnation(host: Host, { incarnation, leaseMs }: Report, sentAt: number): boolean {
-    if ((host.guard?.incarnation ?? this.#incarnations.get(host)) === incarnation) return false;
-    return this.world.now - sentAt > leaseMs / 2;
   }
 
   #toHost(host: Host, message: Received, url: string, receive = (one: Received) => host.receive(one, url)): void {

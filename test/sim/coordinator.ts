@@ -63,6 +63,8 @@ export class Coordinator {
   readonly #alarm: Timer;
   readonly #platform: Platform;
   readonly #idle: Timer;
+  /** Each node's accepted incarnation. It outlives the instances, as closed sockets and stale nonces do. */
+  readonly #accepted = new Map<string, { readonly incarnation: string; readonly at: number }>();
   readonly disk: CoordinatorDisk;
   #offset: number;
   /** The time for which an engine last set the alarm. */
@@ -162,6 +164,10 @@ export class Coordinator {
       wake: (node) => send(node, { type: 'nudge' }),
       notify: send,
       lost: () => undefined,
+      accepted: (node, incarnation) => {
+        if (this.#accepted.get(node)?.incarnation !== incarnation)
+          this.#accepted.set(node, { incarnation, at: this.#world.now });
+      },
       stored: () => undefined,
       setAlarm: (afterMs) => {
         instance.reporter?.meter.wrote(1);
@@ -338,6 +344,13 @@ export class Coordinator {
       this.#world.note('coordinator', () => `its data is restored as of ${(at / 1_000).toFixed(3)}`);
     }
     this.begin();
+  }
+
+  /** True if the transport refuses the report, because another incarnation was accepted after it was sent. */
+  isFromSupersededIncarnation({ node, incarnation }: Report, sentAt: number): boolean {
+    if (this.#world.product.without.has('superseded-incarnation')) return false;
+    const accepted = this.#accepted.get(node);
+    return accepted !== undefined && accepted.incarnation !== incarnation && sentAt < accepted.at;
   }
 
   /** @param stale the report arrives at the replaced instance, if there is one. */

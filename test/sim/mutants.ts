@@ -292,6 +292,12 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     about: 'a replaced instance keeps replying',
     product: withoutShell('one-instance'),
   },
+  'superseded-incarnation': {
+    rule: 'transport: replay',
+    about: 'delayed reports of an earlier incarnation are accepted',
+    only: ['late-incarnations'],
+    product: withoutShell('superseded-incarnation'),
+  },
   ...POWER_MUTANTS,
   ...WORKLOAD_MUTANTS,
 };

@@ -21,6 +21,8 @@ export type ShellGuard =
   | 'order-expiry'
   /** A guest that reads off may be saved (F3). */
   | 'saved-guests'
+  /** The transport refuses what an incarnation sent before its successor was accepted. */
+  | 'superseded-incarnation'
   /** A replaced instance can neither write nor reply (C5). */
   | 'one-instance';
 

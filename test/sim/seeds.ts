@@ -362,10 +362,10 @@ export const FAILED: readonly FailedSeed[] = [
   },
   { bug: 'the simulator did not wait for the abstentions of a lengthened lease', seed: 69_000_097, autoLease: true },
   { bug: 'the simulator expected an adoption in place despite an abstention', seed: 69_000_118, workloads: true },
-  { bug: 'the simulator blamed an outage for the timeout of an earlier start', seed: 69_000_169, database: true },
+  { bug: 'the simulator attributed the timeout of an earlier start to an outage', seed: 69_000_169, database: true },
   {
-    bug: 'the simulator played `late-incarnations`, a known limitation, while the host was off',
-    seed: 68_000_846,
-    workloads: true,
+    bug: 'a delayed report of an earlier boot made an outdated DRBD replica eligible',
+    seed: 2,
+    only: ['late-incarnations'],
   },
 ];

@@ -233,6 +233,7 @@ for (const [name, first] of Object.entries({
   'power-wait': 1,
   'power-covers': 1,
   'workload-permit': 5,
+  'superseded-incarnation': 2,
 }))
   test(`without ${name} a storm fails: ${MUTANTS[name]?.about}`, async () => {
     const mutant = MUTANTS[name];

@@ -10,7 +10,7 @@ import { problemOf } from './databases/operator.ts';
 import { AUTO_LEASE } from './faults/auto-lease.ts';
 import { Director } from './faults/director.ts';
 import { edits } from './faults/documents.ts';
-import { COVERED, COVERED_WITH_DATABASE, COVERED_WITH_EDITS, Faults, UNCOVERED } from './faults/index.ts';
+import { COVERED, COVERED_WITH_DATABASE, COVERED_WITH_EDITS, Faults, ON_REQUEST } from './faults/index.ts';
 import { POWER } from './faults/power.ts';
 import { WORKLOADS } from './faults/workloads.ts';
 import { reasonOf, unattendedMs, unattendedProblem } from './liveness.ts';
@@ -69,7 +69,7 @@ export function kindsOf(layout: Layout): readonly string[] {
     ...POWER_KINDS,
     ...Object.keys(WORKLOADS),
     ...Object.keys(AUTO_LEASE),
-    ...Object.keys(UNCOVERED),
+    ...Object.keys(ON_REQUEST),
   ];
 }
 
@@ -144,7 +144,7 @@ export class Storm {
     const share = random.pick(rack === undefined ? [0.15, 0.3, 0.6] : [0.05, 0.1, 0.15, 0.3, 0.6]);
     const isDrawn = (name: string, chance: number) =>
       only === undefined ? random.chance(chance) && name in covered : only.includes(name);
-    for (const [name, inject] of Object.entries({ ...covered, ...UNCOVERED })) {
+    for (const [name, inject] of Object.entries({ ...covered, ...ON_REQUEST })) {
       const isRoutine = inject === edits || name === 'repair';
       if (!isRoutine && !isDrawn(name, name in POWER || name in WORKLOADS || name in AUTO_LEASE ? 0.4 : share))
         continue;

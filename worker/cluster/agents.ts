@@ -129,6 +129,15 @@ export class Agents extends RpcTarget {
     this.#authentication?.lost(node);
   }
 
+  /**
+   * Closes the sockets of the node's other incarnations, and invalidates the requests that they have signed so far.
+   * Incarnations are unordered, so a delayed report could otherwise replace newer replica states with its own.
+   */
+  accepted(node: string, incarnation: string): void {
+    this.#sockets.closeOthers({ node, incarnation }); // mutant: superseded-incarnation/sockets
+    this.#authentication?.accepted({ node, incarnation });
+  }
+
   /** Disconnects a node that was removed from the cluster. */
   removed(node: string): void {
     this.#disconnect(node, 'the node was removed from the cluster');

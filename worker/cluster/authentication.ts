@@ -94,6 +94,11 @@ export class Authentication {
     this.#nonces.voidAll(node);
   }
 
+  /** Invalidates all requests that the node's other incarnations have signed so far. */
+  accepted({ node, incarnation }: Sender): void {
+    this.#nonces.voidOthers(node, incarnation);
+  }
+
   /** The nonce that an authenticated answer carries. */
   nextNonce(): string {
     return this.#nonces.issue();
@@ -114,6 +119,8 @@ export class Authentication {
     });
     const stale = 'the nonce is unknown or was used; sign the request again with the one in this answer';
     if (!this.#nonces.isFresh(user, request.nonce)) return refusal('nonce-stale', stale);
+    // mutant: superseded-incarnation/nonces
+    if (this.#nonces.isSuperseded(user, incarnation, request.nonce)) return refusal('nonce-stale', stale);
     const text = requestText({ ...request, bodySha256: sha256Hex(request.body) });
     const good = isSignedBy(publicKey, request.signature, text);
     // mutant: signature

@@ -83,6 +83,7 @@ function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) 
     wake: () => undefined,
     notify: () => undefined,
     lost: () => undefined,
+    accepted: () => undefined,
     stored: () => undefined,
     setAlarm: () => undefined,
     abandon: () => log.push('abandoned'),

@@ -62,6 +62,8 @@ export interface EngineDeps {
   notify(node: string, message: Renewals): void;
   /** The node was silent for a whole lease: its earlier messages must be refused if they still arrive. */
   lost(node: string): void;
+  /** This incarnation now reports as the node: what any other has sent so far must be refused if it still arrives. */
+  accepted(node: string, incarnation: string): void;
   /** Events or operations were stored: wakes the requests that wait for them. */
   stored(): void;
   /** Sets the stored alarm this many milliseconds from now. */
@@ -170,8 +172,11 @@ export class Engine {
   /** Decides a report at once. Calls `answer` after the write that the reply depends on, in the same turn of the event loop. */
   report(report: Report, answer: (reply: Reply) => void): void {
     const at = this.#time.now();
+    const isNewIncarnation = this.#state.volatile.nodes[report.node]?.incarnation !== report.incarnation;
     const outcome = this.#decide({ type: 'report', report }, at);
     const verdicts = outcome.verdicts ?? { problem: undefined, leases: [], grants: [], refused: [] };
+    // mutant: superseded-incarnation
+    if (isNewIncarnation && verdicts.problem === undefined) this.#deps.accepted(report.node, report.incarnation);
     if (verdicts.problem !== undefined && !this.#dirty()) {
       // the reply extends no lease, so it depends on no write
       answer(this.#decisions.buildReply(this.#state, report, verdicts, at));

@@ -25,6 +25,8 @@ export class Nonces {
   readonly #instance: string;
   #issued = 0;
   readonly #used = new Map<string, Used>();
+  /** By node, the accepted incarnation, and the last number issued before it was accepted. */
+  readonly #accepted = new Map<string, { readonly incarnation: string; readonly floor: number }>();
 
   constructor(instance: string) {
     this.#instance = instance;
@@ -53,6 +55,17 @@ export class Nonces {
   /** Makes all nonces stale that the node may have signed so far. */
   voidAll(node: string): void {
     this.#used.set(node, { floor: this.#issued, above: [] });
+  }
+
+  /** Makes all nonces stale that the node's other incarnations may have signed so far. */
+  voidOthers(node: string, incarnation: string): void {
+    this.#accepted.set(node, { incarnation, floor: this.#issued });
+  }
+
+  /** True if the nonce was issued before another incarnation of the node was accepted. */
+  isSuperseded(node: string, incarnation: string, nonce: string): boolean {
+    const accepted = this.#accepted.get(node);
+    return accepted !== undefined && accepted.incarnation !== incarnation && this.#number(nonce) <= accepted.floor;
   }
 
   /** The number of a nonce; 0 if this instance never gave it out. */

@@ -225,6 +225,7 @@ export class Cluster extends DurableObject<ClusterEnv> {
       wake: (node) => this.#agents.wake(node),
       notify: (node, message) => this.#agents.notify(node, message),
       lost: (node) => this.#agents.lost(node),
+      accepted: (node, incarnation) => this.#agents.accepted(node, incarnation),
       stored: () => {
         this.#polls.wake();
         this.#follower.wake();

@@ -70,6 +70,35 @@ test('the socket of another incarnation is left open for the decisions to judge'
   clone.close();
 });
 
+test('messages that an incarnation sent before its successor was accepted are refused', async () => {
+  // long leases: the loss of the node would refuse them too
+  await coordinator.createCluster('successor', `lease: wan\n${documentOf('successor', ['bob'])}`);
+  const bob = await coordinator.join('successor', 'bob');
+  bob.revision = 1;
+  const post = async (fields, nonce?: string) => (await bob.signedPost('report', bob.report(fields), nonce)).body;
+  const version = async () =>
+    (await coordinator.admin('GET', '/v1/clusters/successor/status')).body.nodes.bob.agentVersion;
+  const { incarnation: first } = bob;
+  const socket = await bob.connectDeaf();
+  const delayed = socket.seal(bob.report({ agentVersion: '1.0.0' }));
+  const [delayedNonce, successorNonce] = [await bob.nonce(), await bob.nonce()];
+  await post({ retiring: true });
+
+  bob.incarnation = 'next-boot';
+  assert.equal((await post({ agentVersion: '2.0.0' })).problem, undefined);
+  assert.equal((await post({ agentVersion: '2.0.0', retiring: true }, successorNonce)).type, 'reply');
+
+  bob.incarnation = first;
+  socket.send(delayed);
+  assert.equal((await post({ agentVersion: '1.0.0' }, delayedNonce)).code, 'nonce-stale');
+  for (let reads = 0; reads < 5; reads++) assert.equal(await version(), '2.0.0');
+
+  // an incarnation that is alive can sign again
+  await post({ agentVersion: '3.0.0' });
+  assert.equal(await version(), '3.0.0');
+  socket.end();
+});
+
 test('a malformed report is answered if it has an id, else it ends the connection', async () => {
   const socket = await alice.connect();
   const wrong = { ...alice.report(), leases: 'many' };

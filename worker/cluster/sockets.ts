@@ -129,6 +129,13 @@ export class AgentSockets {
     for (const socket of this.#ctx.getWebSockets(node)) this.closeOne(socket, code, reason);
   }
 
+  /** Closes the sockets of the node's other incarnations. */
+  closeOthers({ node, incarnation }: Sender): void {
+    for (const socket of this.#ctx.getWebSockets(node))
+      if (this.#sessionOf(socket).sender.incarnation !== incarnation)
+        this.closeOne(socket, CLOSE.replaced, 'another incarnation reports as this node');
+  }
+
   closeOne(socket: WebSocket, code: number, reason: string): void {
     if (socket.readyState === WebSocket.OPEN) socket.close(code, reason.slice(0, MAX_REASON_CHARACTERS));
   }

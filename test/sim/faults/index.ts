@@ -6,7 +6,7 @@ import { DATABASE } from './databases.ts';
 import { edits, VARIANTS } from './documents.ts';
 import type { Kinds } from './faults.ts';
 import { MEMBERS } from './members.ts';
-import { BROKEN_NETWORK, NETWORK } from './network.ts';
+import { DIRECTED_NETWORK, NETWORK } from './network.ts';
 import { NODE, UNCOVERED_NODE_FAULTS } from './node.ts';
 import { OPERATIONS } from './operations.ts';
 import { REPLACEMENT } from './replacement.ts';
@@ -28,10 +28,10 @@ export const COVERED: Kinds = { ...COMMON, ...VARIANTS };
 export const COVERED_WITH_EDITS: Kinds = { ...COMMON, edits };
 /** The same with a replicated database. */
 export const COVERED_WITH_DATABASE: Kinds = { ...COMMON, ...DATABASE };
-/** Faults that the protocol does not always tolerate: injected only on request. */
-export const UNCOVERED: Kinds = {
+/** Faults that the protocol does not always tolerate, and directed sequences. */
+export const ON_REQUEST: Kinds = {
   ...UNCOVERED_COORDINATOR_FAULTS,
   ...UNCOVERED_NODE_FAULTS,
-  ...BROKEN_NETWORK,
+  ...DIRECTED_NETWORK,
 };
 export { Faults } from './faults.ts';

@@ -133,10 +133,34 @@ export const NETWORK: Kinds = {
   },
 };
 
-/** Not yet tolerated by the code (docs/internals/simulator.md): injected only with `--only`. */
-export const BROKEN_NETWORK: Kinds = {
+/** Sequences that random faults produce too rarely to kill a mutant: injected only with `--only`. */
+export const DIRECTED_NETWORK: Kinds = {
+  // a replica's reports from an earlier boot arrive after its node has written without the peer
   'late-incarnations': (faults) => {
-    faults.cluster.lateIncarnations = true;
-    impair(faults, faults.cluster.wan, 'spikes', 0.1, 15_000);
+    const { hosts, features, wan, timing } = faults.cluster;
+    const [writer, peer] = hosts.filter(({ node }) => features.replicas.includes(node));
+    if (writer === undefined || peer === undefined || faults.any) return;
+    const reboot = () => {
+      writer.powerOff();
+      writer.powerOn();
+    };
+    const take = wan.withhold(writer.name, COORDINATOR);
+    let withheld: ReturnType<typeof take> = [];
+    const steps = [
+      reboot,
+      () => {
+        withheld = take();
+        reboot();
+      },
+      () => peer.powerOff(),
+      () => writer.powerOff(),
+      () => {
+        if (!faults.calm) for (const arrive of withheld) arrive();
+        peer.powerOn();
+      },
+      () => writer.powerOn(),
+    ];
+    const run = ([step, ...rest]: typeof steps) => step && faults.lastingFor(4 * timing.leaseMs, step, () => run(rest));
+    run(steps);
   },
 };
