@@ -113,9 +113,7 @@ export class Calm {
       Object.values(agent?.keep?.leases ?? {}).some(({ phase }) => phase !== 'lost' && phase !== 'stuck'),
     );
     const outage = this.#outages;
-    // `lease: auto` may have lengthened the lease, and with it the interval between requests to the voters
-    const leaseMs = Math.max(timing.leaseMs, ...hosts.map(({ agent }) => agent?.keep?.timing.leaseMs ?? 0));
-    let after = abstainAfterMs + leaseMs;
+    let after = abstainAfterMs;
     for (const host of hosts.filter((one) => !owners.includes(one))) {
       world.after(after, () => {
         if (world.quiet || outage !== this.#outages) return;

@@ -55,7 +55,7 @@ test('status names both windows', () => {
   // released clients take `alone` to hold from the third second on
   deepEqual([alone, clusterWith({ alice: NEW, bob: NEW }, '0s').alone], [undefined, true]);
   deepEqual(outageWindowsText(windows, 'alice'), [
-    'a voter that is lost in the 30s before the outage, or in its first 30s, stops the group until the coordinator is back',
+    'a voter that is lost in the 30s before the outage, or in its first 34s, stops the group until the coordinator is back',
     'if alice is lost in the first 30s, failover works as usual when the coordinator is back; if later, or after its voters have shut down, it has to boot, or `holdfast confirm-dead alice`',
   ]);
 });
@@ -65,25 +65,25 @@ for (const [name, agents, abstainAfter, expected] of [
     '0s is as soon as the outage is noticed',
     { alice: NEW, bob: NEW },
     '0s',
-    { abstainAfterMs: 2_000, failoverWithinMs: 2_000 },
+    { abstainAfterMs: 6_000, failoverWithinMs: 2_000 },
   ],
   [
     'an older owner changes nothing',
     { alice: SECOND, bob: NEW },
     '5m',
-    { abstainAfterMs: 300_000, failoverWithinMs: 300_000 },
+    { abstainAfterMs: 304_000, failoverWithinMs: 300_000 },
   ],
   [
     'an older voter abstains at once',
     { alice: NEW, bob: SECOND },
     undefined,
-    { abstainAfterMs: 2_000, failoverWithinMs: 2_000, early: ['bob'] },
+    { abstainAfterMs: 6_000, failoverWithinMs: 2_000, early: ['bob'] },
   ],
   [
     'the last voter counts',
     { alice: NEW, bob: SECOND, carol: NEW },
     undefined,
-    { abstainAfterMs: 30_000, failoverWithinMs: 2_000, early: ['bob'] },
+    { abstainAfterMs: 34_000, failoverWithinMs: 2_000, early: ['bob'] },
   ],
   [
     'the first release asks nobody',

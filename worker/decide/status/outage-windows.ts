@@ -1,6 +1,7 @@
 /** The outage windows (../leases/outage-windows.ts) as `status`, drills and `simulate` show them. */
 import type { OutageWindows } from '../../../schemas/api/status.ts';
 import { ABSTAINS } from '../../../schemas/wire/capabilities.ts';
+import { timingOf } from '../leases/lease.ts';
 import { abstainAfterMs, abstentionDelayMs, voterTimeoutMs } from '../leases/outage-windows.ts';
 import { supports } from '../model/records.ts';
 import type { ClusterState, Lease } from '../model/state.ts';
@@ -21,7 +22,8 @@ function outageWindows(state: ClusterState, leases: readonly Lease[]): OutageWin
   const finite = (ms: number) => (Number.isFinite(ms) ? ms : null);
   return {
     voterTimeoutMs: voterTimeoutMs(state),
-    abstainAfterMs: unable.length > 0 ? null : finite(Math.max(...asked.map(delayOf))),
+    // a voter has to notice the outage first, and abstains only with the owner's next request
+    abstainAfterMs: unable.length > 0 ? null : finite(Math.max(...asked.map(delayOf)) + timingOf(state).leaseMs),
     failoverWithinMs: finite(Math.min(...asked.map(delayOf))),
     ...(leases.every(({ owner }) => unfenceable(state, owner) === undefined) && { fenceable: true }),
     ...(early.length === 0 ? {} : { early }),

@@ -55,9 +55,11 @@ export function outageOf(state: ClusterState, group: GroupRecord, now: number): 
   const causes = reasons.filter((one) => one !== undefined);
   const { windows } =
     requires === null && !hasConfirmedPause(state, group, now) ? windowsOfGroups(state, [group.name]) : {};
+  const timing = timingOf(state);
+  const abstainAtOnce = windows?.abstainAfterMs === noticesOutageMs(timing) + timing.leaseMs;
   return {
     survives: missing === undefined,
-    ...(missing === undefined && windows?.abstainAfterMs === noticesOutageMs(timingOf(state)) ? { alone: true } : {}),
+    ...(missing === undefined && abstainAtOnce ? { alone: true } : {}),
     ...(windows === undefined ? {} : { windows }),
     takeover,
     voters: [...lease.voters.names],

@@ -92,7 +92,7 @@ clusterTest(
       t.diagnostic(operation.progress);
       const shown = await cluster.product.mustCli(['op', 'show', operation.id]);
       match(shown, /STOPS: 1 of 1 group would have stopped: web/);
-      match(shown, /a voter that is lost in the 30s before the outage, or in its first 30s, stops its groups/);
+      match(shown, /a voter that is lost in the 30s before the outage, or in its first 3\d[.\d]*s, stops its groups/);
       match(
         await cluster.product.cli(['doctor']).then(({ stdout }) => stdout),
         /the last one, .*web would have stopped/,
