@@ -20,6 +20,7 @@ import type { ClusterState, GroupRecord } from '../../worker/decide/model/state.
 import { alreadyRunning } from '../../worker/decide/placement/already-running.ts';
 import { waitReasons } from '../../worker/decide/status/group-state.ts';
 import type { Cluster } from './cluster.ts';
+import type { Host } from './host.ts';
 import { isMember } from './membership.ts';
 import { missedFencing } from './power/liveness.ts';
 import { runsWorkloads } from './workloads/layout.ts';
@@ -127,14 +128,19 @@ function hasUnmanagedOrphan(state: ClusterState, group: GroupRecord, now: number
 }
 
 /**
- * A5: true if nodes abstain from an unrecorded lease whose owner runs resources of the group. Restored data that
- * predates the first grant leaves those running, so `status` asks an operator to stop them.
+ * A5: true if `status` asks an operator to stop resources that do run on the owner of an unrecorded lease. Restored data
+ * that predates the first grant leaves those running.
  */
-function awaitsManualStop(state: ClusterState, group: GroupRecord, shown: Status['groups'][string], now: number) {
+function awaitsManualStop(cluster: Cluster, group: GroupRecord, shown: Status['groups'][string]): boolean {
+  const isUp = ({ name, workloads }: Host, id: string) =>
+    cluster.world.referee.isUp(cluster.leaseOf(group.name), id, name) || (workloads?.tasksOf(id).length ?? 0) > 0;
+  const runs = (node: string) => {
+    const found = cluster.coordinator.state?.volatile.nodes[node]?.found?.[group.name] ?? [];
+    return cluster.hosts.some((host) => host.node === node && found.some((id) => isUp(host, id)));
+  };
   return shown.candidates.some(({ node, reasons }) =>
     reasons.some(
-      (reason) =>
-        reason.rule === 'refuses' && reason.abstains === node && alreadyRunning(state, group, node, now).length > 0,
+      (reason) => reason.rule === 'refuses' && reason.abstains === node && reason.holder === node && runs(node),
     ),
   );
 }
@@ -163,7 +169,7 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
       : 'it was removed, but is still on record';
   if (waitReasons(state, name, now).length > 0) return undefined;
   if (shown.state === 'waiting' && hasUnmanagedOrphan(state, group, now)) return undefined;
-  if (shown.state === 'waiting' && awaitsManualStop(state, group, shown, now)) return undefined;
+  if (shown.state === 'waiting' && awaitsManualStop(cluster, group, shown)) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && cannotRelease(cluster, owner)) return undefined;
   // `missedFencing` checks that no device could end this wait
   const unfenced = shown.powerFenced ? unfencedNodes(state, group) : [];

@@ -1,5 +1,5 @@
 /** A3, A5: how the coordinator handles nodes that abstain. */
-import { deepEqual, equal, match } from 'node:assert/strict';
+import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { successor } from '../../../messages/takeover.ts';
 import { verdictOf } from '../../../messages/verdict.ts';
@@ -236,6 +236,22 @@ describe('an abstention from a lease that the data does not know', () => {
 
   test('ends when the machine that has the epoch on its disk has restarted', () => {
     deepEqual(afterStart({ db: 1 }).over(), [{ group: 'db', incarnation: 'alice-1' }]);
+  });
+
+  test('asks for a stop of the resources that the owner keeps for adoption, and ends when the owner confirms', () => {
+    const cluster = new TestCluster(config({ db: ['alice', 'bob'] }));
+    cluster.restart();
+    const abilities = [ABSTAINS, RELEASES_ON_REQUEST];
+    const bob = () => cluster.report('bob', { abilities, abstained, epochs: {} });
+    const alice = (fields) => cluster.report('alice', { abilities, epochs: {}, ...fields });
+    bob();
+    alice({ found: [{ group: 'db', resources: ['ip'] }] });
+    cluster.tickAfter(0);
+    const { reason } = statusOf(cluster.state, cluster.now).groups.db;
+    match(reason, /alice still has ip of db without a lease \(nodes abstain .*\); stop it there/);
+    doesNotMatch(reason, /boot alice|holdfast move/);
+    alice({ found: [], letGo: [{ group: 'db', epoch: 1 }] });
+    deepEqual(bob().over, [{ group: 'db', incarnation: 'alice-1' }]);
   });
 
   test('outlasts another machine with the owner’s name, until an operator confirms that the first is off', () => {

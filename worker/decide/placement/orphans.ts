@@ -5,7 +5,7 @@
 
 import { refuses } from '../../../messages/refusals.ts';
 import { isServed } from '../../../messages/takeover.ts';
-import type { RefusalReason } from '../../../schemas/api/decisions.ts';
+import type { Reason, RefusalReason } from '../../../schemas/api/decisions.ts';
 import type { OrphanReport, Report } from '../../../schemas/wire/report.ts';
 import { nodesWith, runsEverywhere } from '../instances/instances.ts';
 import { ownerNamed } from '../leases/lease.ts';
@@ -15,6 +15,7 @@ import { computedOnce } from '../model/memo.ts';
 import { event } from '../model/outcome.ts';
 import { unlessEqual, withLive } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeLive } from '../model/state.ts';
+import { alreadyRunning } from './already-running.ts';
 
 type OrphanViolation = RefusalReason & { readonly holder: string };
 
@@ -47,6 +48,18 @@ export function orphanViolation(
     return { ...refuses('orphan', orphan.resource, detail), holder: node };
   }
   return undefined;
+}
+
+/**
+ * A5: restored data may predate a group's first grant. The owner then keeps the resources for adoption, and cannot confirm
+ * the end of its lease. The abstention from that lease lasts until an operator stops them.
+ */
+export function asOrphanIfRunning(state: ClusterState, group: GroupRecord, abstention: Reason, now: number): Reason {
+  const owner = abstention.rule === 'refuses' ? abstention.abstains : undefined;
+  const running = owner === undefined ? [] : alreadyRunning(state, group, owner, now);
+  if (owner === undefined || running.length === 0) return abstention;
+  const detail = `nodes abstain from a lease of ${owner} that the restored data lacks`;
+  return { ...refuses('orphan', running.join(', '), detail), holder: owner, abstains: owner };
 }
 
 /** A former everywhere group is not granted until every node, even a lost one, has reported its instance stopped. */

@@ -27,7 +27,7 @@ import { alreadyRunning } from './already-running.ts';
 import { apartViolations, preemptionPreference, yieldingOn } from './displacement.ts';
 import { activeFailure } from './failure.ts';
 import { needsMoveOf, needsViolations } from './needs.ts';
-import { orphanViolation } from './orphans.ts';
+import { asOrphanIfRunning, orphanViolation } from './orphans.ts';
 import { isPlacedBefore, precedenceOf } from './precedence.ts';
 import { leadersOf, type Projection, plannedNodes, relationsOf, steadyNode } from './related.ts';
 
@@ -81,7 +81,7 @@ export function nodeViolations(state: ClusterState, group: GroupRecord, node: st
   const orphan = orphanViolation(state, group, now, node);
   if (orphan !== undefined) against.push(orphan); // mutant: gone/granted
   const abstention = abstentionViolation(state, group, node, now);
-  if (abstention !== undefined) against.push(abstention);
+  if (abstention !== undefined) against.push(asOrphanIfRunning(state, group, abstention, now));
   const disk = sharedDiskViolation(state, group, node, now);
   if (disk !== undefined) against.push(disk);
   const config = state.durable.config?.groups[group.name];

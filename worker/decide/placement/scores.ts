@@ -131,6 +131,8 @@ export function adoptionBlocker(
   if (first === undefined || running.some(({ eligible }) => eligible)) return undefined;
   const [against] = placementViolations(state, group, first.node, now, options);
   if (against === undefined || CONSTRAINTS.includes(against.rule)) return undefined;
+  // an abstention from an unrecorded lease blocks every node, also the target of a move
+  if (against.rule === 'refuses' && against.abstains !== undefined) return undefined;
   const detail = reasonText(against, { group: group.name, node: first.node });
   const runs = [...alreadyRunning(state, group, first.node, now)];
   return { rule: 'better-candidate', node: first.node, runs, detail };
