@@ -73,9 +73,9 @@ export class Availability {
     if (coordinator.state !== undefined && isSuperseded(coordinator.state, record)) return false;
     const { groups = {}, config } = coordinator.state?.durable ?? {};
     const hasRolloutSlot = Object.values(groups).some(({ everywhere }) => everywhere?.turn?.node === host.node);
-    // the server crashed during its start, which fails only at its timeout
-    const isStartDoomed = host.server?.isStarting === true && host.server.state === 'down';
-    if ((hasRolloutSlot || isStartDoomed) && config?.groups[group]?.with.length !== 0) return false;
+    // such a start fails only at its timeout
+    const hasCrashedDuringStart = host.server?.hasCrashedDuringStart === true;
+    if ((hasRolloutSlot || hasCrashedDuringStart) && config?.groups[group]?.with.length !== 0) return false;
     // the voters must have had time to reply
     const heldMs = coordinator.wall() - (record.lease?.grantedAt ?? coordinator.wall());
     if (record.lease?.epoch !== held.epoch || heldMs < 1_000 + 2 * keep.timing.renewMs) return false;

@@ -40,6 +40,7 @@ export function databaseResource(
     if (server === undefined) throw new Error('this host has no database');
     if (action.action === 'monitor' && world.random.chance(troubles.dies / 5)) server.kill();
     if (action.action === 'start' || action.action === 'monitor') server.isStarting = action.action === 'start';
+    if (['start', 'stop', 'monitor'].includes(action.action)) server.hasCrashedDuringStart = false;
     const environment = promotion?.instances.of(context.group)?.environment() ?? {};
     return new Script(agent, server, action, environment).run(behaviour);
   }

@@ -26,6 +26,8 @@ export class Server implements Member {
   startedAt = 0;
   /** From the beginning of its agent's start until the next monitor. */
   isStarting = false;
+  /** From a crash while `isStarting` until its agent's next start, stop or monitor. */
+  hasCrashedDuringStart = false;
   /** The server accepts writes. */
   isPrimary = false;
   /** The data in memory; the data a moment ago, which has reached the network; and the data on disk. */
@@ -98,7 +100,9 @@ export class Server implements Member {
 
   kill(): void {
     if (this.promotedIn !== undefined) this.host.world.ownership.crashed(this.promotedIn, 'primary', this.host.name);
-    if (this.#end('crashes')) this.database.ledger.crashed(this);
+    if (!this.#end('crashes')) return;
+    this.hasCrashedDuringStart = this.isStarting;
+    this.database.ledger.crashed(this);
   }
 
   shutDown(): void {
