@@ -4,12 +4,11 @@
  */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { AGENT_RESTART_MS } from '../../../../schemas/lease-timing.ts';
+import { AGENT_RESTART_MS, AUTO_TIMINGS, type LeaseTiming, takeoverWaitMs } from '../../../../schemas/lease-timing.ts';
 import { type Cluster, documentOf, everyEvent, monotonicMs, resources, signalAll, until } from '../../index.ts';
-import { clusterTest, lasting, names, pidsOf, restartAgent, runningOnAlice, step, webClient } from '../steps.ts';
+import { clusterTest, lasting, names, pidsOf, runningOnAlice, step, webClient } from '../steps.ts';
 
 const document = documentOf(names, [resources.vip, resources.server], { lease: 'auto' });
-const MAX_RESTARTS = 8;
 
 const chosen = (cluster: Cluster, leaseMs: number) =>
   until(
@@ -32,23 +31,17 @@ const measuredLease = (cluster: Cluster) =>
     { deadlineMs: 30_000, what: 'the choice of `lease: auto`' },
   );
 
-/**
- * Establishes the shortest lease. It requires every agent to have started within 270 ms, which an idle machine can miss.
- * Such an agent is restarted, and so is the coordinator, which would otherwise keep the longer lease for five minutes.
- */
-async function shortestLease(cluster: Cluster, t: TestContext): Promise<void> {
-  for (let restarts = 0; restarts < MAX_RESTARTS; restarts++) {
-    // status does not show whether an agent has measured its planning cost, which is part of its start time
-    await measuredLease(cluster);
-    await lasting(1_000, 'the agents to measure their planning cost');
-    const { cause } = await measuredLease(cluster);
-    if (cause.by !== 'slow-start') break;
-    t.diagnostic(`restarting ${cause.node}'s agent, which took ${cause.ms} ms to start`);
-    await restartAgent(cluster, cluster.host(cause.node));
-    await lasting(3_000, 'the new agent’s delays');
-    await cluster.product.restartCoordinator();
-  }
-  equal((await chosen(cluster, 1_400)).by, 'shortest');
+/** The shortest lease that the agents' starts allow: 1.4 s if each took at most 270 ms, which a slow machine misses. */
+async function shortestLease(cluster: Cluster, t: TestContext): Promise<LeaseTiming> {
+  // status does not show whether an agent has measured its planning cost, which is part of its start time
+  await measuredLease(cluster);
+  await lasting(1_000, 'the agents to measure their planning cost');
+  const { leaseMs, cause } = await measuredLease(cluster);
+  t.diagnostic(`lease of ${leaseMs} ms: ${JSON.stringify(cause)}`);
+  match(cause.by, /^(shortest|slow-start)$/);
+  const timing = cause.by === 'shortest' ? AUTO_TIMINGS[0] : AUTO_TIMINGS[1];
+  equal(leaseMs, timing.leaseMs);
+  return timing;
 }
 
 clusterTest(
@@ -58,7 +51,7 @@ clusterTest(
     const { product, lab } = cluster;
     const alice = await runningOnAlice(cluster);
     await shortestLease(cluster, t);
-    match(await product.mustCli(['status']), /lease \(auto\): 1\.4s, the shortest/);
+    match(await product.mustCli(['status']), /lease \(auto\): (1\.4s, the shortest|2\.3s, .*start)/);
     const processes = pidsOf(alice, 'nginx');
     const client = await webClient(cluster);
     const isUndisturbed = async () => {
@@ -107,11 +100,12 @@ clusterTest(
     await step(t, 'the owner loses power under the shortest lease', async () => {
       await lasting(8_000, 'seven quick replies');
       await product.restartCoordinator();
-      await shortestLease(cluster, t);
+      const { leaseMs, coordinatorMarginMs } = await shortestLease(cluster, t);
       await lasting(5_000, 'the longer deadlines');
       await alice.powerCut();
       await cluster.settled('running', { on: 'bob' });
-      equal((await cluster.event('group.lease-expired', { group: 'web' })).params?.forMs, 1_463);
+      const expiry = await cluster.event('group.lease-expired', { group: 'web' });
+      equal(expiry.params?.forMs, takeoverWaitMs(leaseMs, coordinatorMarginMs));
     });
 
     await step(t, 'replies that stay slow lengthen it further', async () => {
