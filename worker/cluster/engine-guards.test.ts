@@ -8,6 +8,7 @@ import { describe, test } from 'node:test';
 import { NO_RULES } from '../../schemas/document/config.ts';
 import { LEASE_PROFILES } from '../../schemas/lease-timing.ts';
 import { DEFAULT_POLICY } from '../../schemas/resources/index.ts';
+import { KEEPS_RECOVERY_SNAPSHOT } from '../../schemas/wire/capabilities.ts';
 import type { Reply } from '../../schemas/wire/reply.ts';
 import type { Report } from '../../schemas/wire/report.ts';
 import { rawPublicKey, requestText, sha256Hex, signText } from '../../schemas/wire/session.ts';
@@ -64,6 +65,7 @@ const address = { type: 'vip', id: 'ip', address: '192.0.2.10/24', times: {}, po
 /** A cluster of these nodes with the group `web`, and what its engine does, in order. */
 function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) {
   const log: string[] = [];
+  const accepted: string[] = [];
   const disk = { full: false, writeMs: 0 };
   const time = new TestTime();
   const state = emptyState('shop', 'h1', 'i1', time.now());
@@ -83,7 +85,7 @@ function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) 
     wake: () => undefined,
     notify: () => undefined,
     lost: () => undefined,
-    accepted: () => undefined,
+    accepted: (_, incarnation) => accepted.push(incarnation),
     stored: () => undefined,
     setAlarm: () => undefined,
     abandon: () => log.push('abandoned'),
@@ -103,7 +105,7 @@ function desk(publicKey = 'key of alice', nodes: readonly string[] = ['alice']) 
     });
   };
   log.length = 0;
-  return { engine, time, log, disk, receive, answers };
+  return { engine, deps, config, time, log, disk, receive, answers, accepted };
 }
 
 function reportOf(id: string, changes: Partial<Report> = {}): { readonly report: Report } {
@@ -132,6 +134,41 @@ const claim = { claims: [{ group: 'web', renewal: null, seenForMs: 0 }] };
 const renewal = { leases: [{ group: 'web', epoch: 1, voters: 1 }] };
 /** Longer than a renewal waits for its batch. */
 const GATHERED_MS = 100;
+
+describe('an accepted incarnation', () => {
+  test('is passed to the transport once, and a refused one never', () => {
+    const { receive, accepted } = desk();
+    for (const incarnation of ['alice-1', 'alice-1', 'a-clone']) receive({ incarnation });
+    deepEqual(accepted, ['alice-1']);
+  });
+
+  test('is passed on while a new coordinator still waits for its nodes', () => {
+    const { deps, config, time, accepted } = desk('key', ['alice', 'bob']);
+    const engine = Engine.create(deps, emptyState('shop', 'h2', 'i2', time.now()));
+    const nodes = config.nodes.map((name) => ({ name, publicKey: `key of ${name}`, mode: 'ready' }));
+    const spare = {
+      version: '7.1700000000000.0123456789abcdef',
+      cluster: 'shop',
+      history: 'h1',
+      revision: 1,
+      document: '',
+      tokens: [],
+      webhooks: false,
+      nodes,
+      groups: [],
+    };
+    engine.perform({
+      type: 'adopt',
+      config,
+      adoption: { spare, epochs: {}, coordinator: { generation: 9, instance: 'lost' } },
+    });
+    const problems = [];
+    engine.report(reportOf('r1', { abilities: [KEEPS_RECOVERY_SNAPSHOT] }).report, (reply) =>
+      problems.push(reply.problem?.code),
+    );
+    deepEqual([problems, accepted], [['gathering'], ['alice-1']]);
+  });
+});
 
 describe('a reply', () => {
   test('that grants leaves after the write that it depends on', () => {

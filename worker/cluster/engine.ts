@@ -172,11 +172,12 @@ export class Engine {
   /** Decides a report at once. Calls `answer` after the write that the reply depends on, in the same turn of the event loop. */
   report(report: Report, answer: (reply: Reply) => void): void {
     const at = this.#time.now();
-    const isNewIncarnation = this.#state.volatile.nodes[report.node]?.incarnation !== report.incarnation;
+    const isAccepted = () => this.#state.volatile.nodes[report.node]?.incarnation === report.incarnation;
+    const wasAccepted = isAccepted();
     const outcome = this.#decide({ type: 'report', report }, at);
     const verdicts = outcome.verdicts ?? { problem: undefined, leases: [], grants: [], refused: [] };
     // mutant: superseded-incarnation
-    if (isNewIncarnation && verdicts.problem === undefined) this.#deps.accepted(report.node, report.incarnation);
+    if (!wasAccepted && isAccepted()) this.#deps.accepted(report.node, report.incarnation);
     if (verdicts.problem !== undefined && !this.#dirty()) {
       // the reply extends no lease, so it depends on no write
       answer(this.#decisions.buildReply(this.#state, report, verdicts, at));
