@@ -254,6 +254,15 @@ describe('an abstention from a lease that the data does not know', () => {
     deepEqual(bob().over, [{ group: 'db', incarnation: 'alice-1' }]);
   });
 
+  test('does not ask for that stop on another machine with the owner’s name', () => {
+    const { cluster, over } = afterStart({});
+    over();
+    cluster.report('alice', { incarnation: 'alice-2', epochs: {}, found: [{ group: 'db', resources: ['ip'] }] });
+    const { reason } = statusOf(cluster.state, cluster.now).groups.db;
+    match(reason, /if the machine that ran the group is off or has rebooted/);
+    doesNotMatch(reason, /stop it there/);
+  });
+
   test('outlasts another machine with the owner’s name, until an operator confirms that the first is off', () => {
     const { cluster, alice, over } = afterStart({});
     equal(over(), undefined);

@@ -8,6 +8,7 @@ import { isServed } from '../../../messages/takeover.ts';
 import type { Reason, RefusalReason } from '../../../schemas/api/decisions.ts';
 import type { OrphanReport, Report } from '../../../schemas/wire/report.ts';
 import { nodesWith, runsEverywhere } from '../instances/instances.ts';
+import { incarnationsAlone } from '../leases/abstentions.ts';
 import { ownerNamed } from '../leases/lease.ts';
 import { isGone, liveNode, lostSince } from '../leases/liveness.ts';
 import type { Effect, Outcome } from '../model/events.ts';
@@ -58,7 +59,9 @@ export function asOrphanIfRunning(state: ClusterState, group: GroupRecord, abste
   const owner = abstention.rule === 'refuses' ? abstention.abstains : undefined;
   const running = owner === undefined ? [] : alreadyRunning(state, group, owner, now);
   if (owner === undefined || running.length === 0) return abstention;
-  const detail = `nodes abstain from a lease of ${owner} that the restored data lacks`;
+  // another machine may report under the owner's name, while the first still runs the group
+  if (incarnationsAlone(state, owner).some((one) => one !== liveNode(state, owner)?.incarnation)) return abstention;
+  const detail = `nodes abstain from a lease of ${owner} of which the coordinator has no record`;
   return { ...refuses('orphan', running.join(', '), detail), holder: owner, abstains: owner };
 }
 

@@ -129,10 +129,11 @@ export function adoptionBlocker(
   const running = rankBy(state, group, now, options).filter(({ node }) => runsOn(node));
   const [first] = running;
   if (first === undefined || running.some(({ eligible }) => eligible)) return undefined;
-  const [against] = placementViolations(state, group, first.node, now, options);
+  const violations = placementViolations(state, group, first.node, now, options);
+  const [against] = violations;
   if (against === undefined || CONSTRAINTS.includes(against.rule)) return undefined;
   // an abstention from an unrecorded lease blocks every node, also the target of a move
-  if (against.rule === 'refuses' && against.abstains !== undefined) return undefined;
+  if (violations.some((one) => one.rule === 'refuses' && one.abstains !== undefined)) return undefined;
   const detail = reasonText(against, { group: group.name, node: first.node });
   const runs = [...alreadyRunning(state, group, first.node, now)];
   return { rule: 'better-candidate', node: first.node, runs, detail };
