@@ -70,7 +70,7 @@ export const unknownSnapshotRefusal = (nodes: readonly string[], revision: numbe
   'Repeat once all nodes have reported; for a node that is powered off, run `holdfast cluster confirm-history` first' +
   (revision === undefined
     ? ''
-    : `. That puts the restored document in force instead of revision ${revision}. To avoid that, run \`holdfast node remove NODE\` instead, if \`status\` lists the node`);
+    : `. That command puts the restored document in force instead of revision ${revision}. To keep revision ${revision}, run \`holdfast node remove NODE\`, if \`status\` lists the node`);
 
 /** Why `apply` refuses the restored document. @param revision the one that the nodes use. */
 export const restoredDocumentRefusal = (revision: number): string =>
