@@ -220,7 +220,7 @@ for (const timing of [...Object.values(LEASE_PROFILES), ...AUTO_TIMINGS]) {
   if (problem !== undefined) throw new Error(`built-in lease timing: ${problem}`);
 }
 
-/** After this time a renewal and its retry are unanswered on both owner and voter. No voter abstains sooner (A1). */
+/** After this time a renewal and its retry are unanswered on both owner and voter, whenever the outage begins (A1). */
 export function noticesOutageMs({ renewMs, retryMs }: Pick<LeaseTiming, 'renewMs' | 'retryMs'>): number {
   return renewMs + 2 * retryMs;
 }

@@ -368,4 +368,9 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 2,
     only: ['late-incarnations'],
   },
+  {
+    bug: 'with `abstainAfter: 0s`, status overstated the time before the first abstention',
+    seed: 72_000_106,
+    autoLease: true,
+  },
 ];

@@ -65,7 +65,7 @@ for (const [name, agents, abstainAfter, expected] of [
     '0s is as soon as the outage is noticed',
     { alice: NEW, bob: NEW },
     '0s',
-    { abstainAfterMs: 6_000, failoverWithinMs: 2_000 },
+    { abstainAfterMs: 6_000, failoverWithinMs: 500 },
   ],
   [
     'an older owner changes nothing',
@@ -77,13 +77,13 @@ for (const [name, agents, abstainAfter, expected] of [
     'an older voter abstains at once',
     { alice: NEW, bob: SECOND },
     undefined,
-    { abstainAfterMs: 6_000, failoverWithinMs: 2_000, early: ['bob'] },
+    { abstainAfterMs: 6_000, failoverWithinMs: 500, early: ['bob'] },
   ],
   [
     'the last voter counts',
     { alice: NEW, bob: SECOND, carol: NEW },
     undefined,
-    { abstainAfterMs: 34_000, failoverWithinMs: 2_000, early: ['bob'] },
+    { abstainAfterMs: 34_000, failoverWithinMs: 500, early: ['bob'] },
   ],
   [
     'the first release asks nobody',

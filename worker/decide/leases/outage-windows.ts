@@ -17,12 +17,21 @@ export function voterTimeoutMs(state: ClusterState): number {
   return Math.max(VOTER_LOST_MS, timingOf(state).leaseMs);
 }
 
-/** How long after the beginning of an outage the node has abstained; null: it does not. */
-export function abstentionDelayMs(state: ClusterState, node: string): number | null {
+/** The silence that the node's agent requires before it abstains; null: it does not abstain. */
+function requiredSilenceMs(state: ClusterState, node: string): number | null {
   const configured = abstainAfterMs(state);
   if (configured === null || !supports(state.durable.nodes[node], ABSTAINS)) return null;
-  return Math.max(
-    noticesOutageMs(timingOf(state)),
-    supports(state.durable.nodes[node], DELAYS_ABSTENTION) ? configured : 0,
-  );
+  return supports(state.durable.nodes[node], DELAYS_ABSTENTION) ? configured : 0;
+}
+
+/** How long after the beginning of an outage the node is ready to abstain; null: it does not abstain. */
+export function abstentionDelayMs(state: ClusterState, node: string): number | null {
+  const silenceMs = requiredSilenceMs(state, node);
+  return silenceMs === null ? null : Math.max(noticesOutageMs(timingOf(state)), silenceMs);
+}
+
+/** The same if the outage begins just before a renewal, so that the node notices it with the first retry. */
+export function earliestAbstentionMs(state: ClusterState, node: string): number | null {
+  const silenceMs = requiredSilenceMs(state, node);
+  return silenceMs === null ? null : Math.max(timingOf(state).retryMs, silenceMs);
 }

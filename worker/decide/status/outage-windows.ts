@@ -2,7 +2,7 @@
 import type { OutageWindows } from '../../../schemas/api/status.ts';
 import { ABSTAINS } from '../../../schemas/wire/capabilities.ts';
 import { timingOf } from '../leases/lease.ts';
-import { abstainAfterMs, abstentionDelayMs, voterTimeoutMs } from '../leases/outage-windows.ts';
+import { abstainAfterMs, abstentionDelayMs, earliestAbstentionMs, voterTimeoutMs } from '../leases/outage-windows.ts';
 import { supports } from '../model/records.ts';
 import type { ClusterState, Lease } from '../model/state.ts';
 import { unfenceable } from '../power/devices.ts';
@@ -18,13 +18,14 @@ function outageWindows(state: ClusterState, leases: readonly Lease[]): OutageWin
     unable.includes(owner) ? [] : voters.names.filter((node) => node !== owner),
   );
   const delayOf = (node: string) => abstentionDelayMs(state, node) ?? Number.POSITIVE_INFINITY;
+  const earliestOf = (node: string) => earliestAbstentionMs(state, node) ?? Number.POSITIVE_INFINITY;
   const early = [...new Set(asked)].filter((node) => delayOf(node) < (configured ?? 0)).toSorted();
   const finite = (ms: number) => (Number.isFinite(ms) ? ms : null);
   return {
     voterTimeoutMs: voterTimeoutMs(state),
     // a voter has to notice the outage first, and abstains only with the owner's next request
     abstainAfterMs: unable.length > 0 ? null : finite(Math.max(...asked.map(delayOf)) + timingOf(state).leaseMs),
-    failoverWithinMs: finite(Math.min(...asked.map(delayOf))),
+    failoverWithinMs: finite(Math.min(...asked.map(earliestOf))),
     ...(leases.every(({ owner }) => unfenceable(state, owner) === undefined) && { fenceable: true }),
     ...(early.length === 0 ? {} : { early }),
     ...(unable.length === 0 ? {} : { unable }),
