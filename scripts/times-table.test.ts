@@ -7,7 +7,6 @@ import {
   GUARD_LATENESS_MS,
   LEASE_PROFILES,
   type LeaseTiming,
-  noticesOutageMs,
   SUCCESSOR_LEASE_MS,
 } from '../schemas/lease-timing.ts';
 import { ABSTAIN_AFTER_MS, VOTER_LOST_MS } from '../schemas/limits.ts';
@@ -30,7 +29,7 @@ const ROWS: Readonly<Record<string, (t: LeaseTiming) => number | undefined>> = {
   'After a crash, at least': (t) => t.leaseMs - t.stopMs - t.renewMs,
   'Length of a promise': (t) => t.promiseMs,
   'Abstention by default': () => ABSTAIN_AFTER_MS,
-  'Abstention with `abstainAfter: 0s`': noticesOutageMs,
+  'Earliest abstention with `abstainAfter: 0s`': (t) => t.retryMs,
   'Removal of a lost voter': (t) => Math.max(VOTER_LOST_MS, t.leaseMs),
 };
 
