@@ -55,7 +55,7 @@ export const outageWindowsSchema = z.object({
    * All voters have abstained this long into an outage; until then a lost voter stops the group. Null: some never do.
    */
   abstainAfterMs: z.int().nullable(),
-  /** The first voter abstains after this time; a lost owner may then have to boot or be confirmed dead. Null: never. */
+  /** A voter can abstain from this time on; a lost owner may then have to boot or be confirmed dead. Null: never. */
   failoverWithinMs: z.int().nullable(),
   /** A power device can prove each owner off, so none has to be confirmed dead. */
   fenceable: z.literal(true).optional(),

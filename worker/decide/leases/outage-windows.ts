@@ -30,7 +30,7 @@ export function abstentionDelayMs(state: ClusterState, node: string): number | n
   return silenceMs === null ? null : Math.max(noticesOutageMs(timingOf(state)), silenceMs);
 }
 
-/** The same if the outage begins just before a renewal, so that the node notices it with the first retry. */
+/** The shortest time from the node's first unanswered report to its abstention, unless its agent exits. */
 export function earliestAbstentionMs(state: ClusterState, node: string): number | null {
   const silenceMs = requiredSilenceMs(state, node);
   return silenceMs === null ? null : Math.max(timingOf(state).retryMs, silenceMs);
