@@ -1,6 +1,7 @@
 import { deepEqual, equal, partialDeepStrictEqual } from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { nextTick } from '../controllers.ts';
+import { lostSince } from '../leases/liveness.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 
 describe('a very late tick', () => {
@@ -74,6 +75,16 @@ describe('a very late tick', () => {
     cluster.handle({ type: 'late', byMs: cluster.now - cluster.state.volatile.doubtUntil });
     equal(cluster.state.volatile.doubtUntil, cluster.now + TAKEOVER_MS);
   });
+});
+
+test('a step back of the clock revives no lost node, and loses no reporting node', () => {
+  const cluster = TestCluster.running('alice');
+  cluster.tickAfter(2 * TAKEOVER_MS, ['bob', 'carol']);
+  cluster.now -= 60_000;
+  cluster.handle({ type: 'tick' });
+  equal(cluster.group().shown, 'waiting');
+  const lost = ['alice', 'bob', 'carol'].filter((node) => lostSince(cluster.state, node, cluster.now) !== undefined);
+  deepEqual(lost, ['alice']);
 });
 
 describe('the wait for leases that are missing from restored data', () => {

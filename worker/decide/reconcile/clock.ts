@@ -60,6 +60,12 @@ function shiftProbes(live: NodeLive, byMs: number, now: number): NodeLive {
   return { ...live, standings, replication, firstSeenAt, ...(devices && { devices }) };
 }
 
+/** How much of a node's silence survives a step back: just enough for a node that has timed out to stay lost. */
+function silenceKeptMs(state: ClusterState, node: string, { lastSeenAt }: NodeLive): number {
+  const timeoutMs = nodeTimeoutMs(state, node);
+  return state.volatile.lastEventAt - lastSeenAt > timeoutMs ? timeoutMs + 1 : 0;
+}
+
 /** Called before every event. After a step back the age of a renewal is unknown, so every wait restarts. */
 export function onClock(before: ClusterState, now: number): Outcome {
   const { lastEventAt } = before.volatile;
@@ -69,9 +75,9 @@ export function onClock(before: ClusterState, now: number): Outcome {
   const counted = clampRestoreTime(suspectAll(before, now, { again: true }), now);
   const backMs = lastEventAt - now;
   const suspected = shiftTimes(counted, () => backMs);
-  const nodes = mapValues(suspected.volatile.nodes, (live) => ({
+  const nodes = mapValues(suspected.volatile.nodes, (live, name) => ({
     ...shiftProbes(live, -backMs, now),
-    lastSeenAt: Math.min(live.lastSeenAt, now),
+    lastSeenAt: Math.min(live.lastSeenAt, now - silenceKeptMs(before, name, live)),
     reportedAt: live.reportedAt - backMs,
     readyAt: Math.max(now, live.readyAt - backMs),
   }));
