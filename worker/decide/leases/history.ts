@@ -15,8 +15,17 @@ import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import type { Outcome } from '../model/events.ts';
 import { groupOfLease, leaseNameOf, unknownLease } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
-import { newGroup, supports, withDurable, withGroup, withNode, withoutKeys, withVolatile } from '../model/records.ts';
-import type { ClusterState, Durable, GroupRecord, Lease, Restored } from '../model/state.ts';
+import {
+  memberSince,
+  newGroup,
+  supports,
+  withDurable,
+  withGroup,
+  withNode,
+  withoutKeys,
+  withVolatile,
+} from '../model/records.ts';
+import type { ClusterState, Durable, GroupRecord, Lease, NodeRecord, Restored } from '../model/state.ts';
 import { currentOwner, timingOf, unknownVoters } from './lease.ts';
 import { liveNode } from './liveness.ts';
 import { withoutRestoredRoles } from './role-lifetime.ts';
@@ -109,14 +118,17 @@ export function learnEpochs(before: ClusterState, report: Report, now: number): 
 }
 
 /**
- * C7: a node proves that the data is stale if it knows an unrecorded member, or if it has seen a later start and knows
- * a member that is recorded as removed.
+ * C7: a node proves that the data is stale if it knows an unrecorded member. So does a member that is recorded as
+ * removed, if the node has seen a later start or, after a restore, has joined since that removal.
  */
 function learnMembers(before: ClusterState, report: Report, now: number): Outcome {
   const { nodes } = before.durable;
   const isLater = learnGeneration(before, report, now).state !== before;
-  const isUnrecorded = (name: string) => nodes[name] === undefined || (isLater && nodes[name].removed);
-  const seen = (report.members ?? []).filter((name) => name !== report.node && isUnrecorded(name));
+  const reporter = before.durable.restored === null ? undefined : nodes[report.node];
+  const isUnrecorded = (known: NodeRecord | undefined) =>
+    known === undefined ||
+    (known.removed && (isLater || (reporter !== undefined && memberSince(reporter) > memberSince(known))));
+  const seen = (report.members ?? []).filter((name) => name !== report.node && isUnrecorded(nodes[name]));
   if (seen.every((name) => before.durable.restored?.unknown?.includes(name))) return { state: before, effects: [] };
   const { state, effects } = markDataStale(before, report, { by: 'members', members: seen }, now);
   const { restored } = state.durable;

@@ -276,6 +276,22 @@ describe('a coordinator that replaces a lost one', () => {
     equal(switches(cluster, 'bob', owns(5)).problem?.code, 'gathering');
   });
 
+  for (const [when, offsetMs, waitingFor] of [
+    ['after', 1_000, ['carol']],
+    ['before', -1_000, []],
+  ] as const)
+    test(`awaits [${waitingFor}] if a snapshot from ${when} carol’s removal in the older data lists her`, () => {
+      const cluster = TestCluster.running('alice');
+      cluster.now += 60_000;
+      cluster.handle({ type: 'node-remove', node: 'carol', force: true });
+      const { revision, generation } = cluster.state.durable;
+      const snapshot = snapshotOf({ revision, version: `${generation}.${cluster.now + offsetMs}.0123456789abcdef` });
+      cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare: snapshot }), config: DOCUMENT });
+      for (const node of ['alice', 'bob']) switches(cluster, node);
+      const { restored } = statusOf(cluster.state, cluster.now);
+      deepEqual(restored?.gathers === undefined ? [] : restored.waitingFor, waitingFor);
+    });
+
   test('takes back nodes that left it by mistake, and keeps its own later changes', () => {
     const cluster = TestCluster.running('alice');
     cluster.handle({ type: 'group-stop', group: 'db', operation: 'op_1' });

@@ -43,7 +43,9 @@ export function onAdopt(before: ClusterState, { adoption, config }: EventOf<'ado
   const known = withWriterLost(
     adoptsSnapshot(before, adoption).spare ? withSnapshot(before, snapshot, config, now) : before,
   );
+  const unknown = unrecordedMembers(known, snapshot);
   const restored = {
+    ...(unknown.length > 0 && { unknown }),
     since: now,
     reported: [],
     confirmed: false,
@@ -66,6 +68,14 @@ export function onAdopt(before: ClusterState, { adoption, config }: EventOf<'ado
   const facts = { revision: state.durable.revision, waitingFor: yetToReport(state), webhooksLost };
   const dropped = lostOperationEvents(snapshot.timed ?? [], durable, now);
   return { state, effects: [event(now, 'coordinator.restored/adopted', facts), ...dropped] };
+}
+
+/** The snapshot's members that joined after the coordinator's own data was saved, or joined again after a removal. */
+function unrecordedMembers({ durable }: ClusterState, { nodes, version }: RecoverySnapshot): string[] {
+  const { at } = readVersion(version);
+  const isUnrecorded = (known: NodeRecord | undefined) =>
+    known === undefined || (known.removed && memberSince(known) < at);
+  return nodes.map(({ name }) => name).filter((name) => isUnrecorded(durable.nodes[name]));
 }
 
 const reportedGeneration = ({ spare: snapshot, coordinator }: Adoption) =>
