@@ -3,6 +3,7 @@ import { describe, test } from 'node:test';
 import { nextTick } from '../controllers.ts';
 import { lostSince } from '../leases/liveness.ts';
 import { TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
+import { PowerCluster } from '../testing/power.ts';
 
 describe('a very late tick', () => {
   const leapt = (byMs = 60_000) => {
@@ -85,6 +86,26 @@ test('a step back of the clock revives no lost node, and loses no reporting node
   equal(cluster.group().shown, 'waiting');
   const lost = ['alice', 'bob', 'carol'].filter((node) => lostSince(cluster.state, node, cluster.now) !== undefined);
   deepEqual(lost, ['alice']);
+});
+
+test('a step back of the clock does not make a lost node a voter again', () => {
+  const power = new PowerCluster();
+  const { cluster } = power;
+  power.lose('carol');
+  power.run(900);
+  cluster.now -= 3_600_000;
+  power.run(2);
+  const { voters, pendingVoters } = cluster.lease();
+  deepEqual(pendingVoters ?? voters.names, ['alice', 'bob']);
+});
+
+test('a step back of the clock does not postpone the fencing after a failed stop', () => {
+  const power = new PowerCluster({ onStopFailure: 'fence' });
+  power.set('alice', { leases: [], claims: [], leftovers: [{ group: 'db', resources: ['ip'], stopFailed: true }] });
+  power.report('alice', { releases: [{ group: 'db', epoch: 1, reason: 'failed' }] });
+  power.cluster.now -= 3_600_000;
+  power.run(15);
+  equal(power.orders.length, 1);
 });
 
 describe('the wait for leases that are missing from restored data', () => {

@@ -60,10 +60,21 @@ function shiftProbes(live: NodeLive, byMs: number, now: number): NodeLive {
   return { ...live, standings, replication, firstSeenAt, ...(devices && { devices }) };
 }
 
-/** How much of a node's silence survives a step back: just enough for a node that has timed out to stay lost. */
-function silenceKeptMs(state: ClusterState, node: string, { lastSeenAt }: NodeLive): number {
-  const timeoutMs = nodeTimeoutMs(state, node);
-  return state.volatile.lastEventAt - lastSeenAt > timeoutMs ? timeoutMs + 1 : 0;
+/** After a step back, the timeout of a node that is not lost restarts. Every other period keeps its age. */
+function stepBack(live: NodeLive, isLost: boolean, backMs: number, now: number): NodeLive {
+  const { lastSeenAt, backAt, abstainedAt, refusesSince } = live;
+  return {
+    ...shiftProbes(live, -backMs, now),
+    lastSeenAt: isLost ? lastSeenAt - backMs : Math.min(lastSeenAt, now),
+    reportedAt: live.reportedAt - backMs,
+    readyAt: Math.max(now, live.readyAt - backMs),
+    backAt: backAt && backAt - backMs,
+    abstainedAt: abstainedAt && abstainedAt - backMs,
+    refusesSince: refusesSince && mapValues(refusesSince, (since) => since - backMs),
+    leftovers: live.leftovers.map((orphan) =>
+      orphan.stopFailedAt === undefined ? orphan : { ...orphan, stopFailedAt: orphan.stopFailedAt - backMs },
+    ),
+  };
 }
 
 /** Called before every event. After a step back the age of a renewal is unknown, so every wait restarts. */
@@ -75,12 +86,9 @@ export function onClock(before: ClusterState, now: number): Outcome {
   const counted = clampRestoreTime(suspectAll(before, now, { again: true }), now);
   const backMs = lastEventAt - now;
   const suspected = shiftTimes(counted, () => backMs);
-  const nodes = mapValues(suspected.volatile.nodes, (live, name) => ({
-    ...shiftProbes(live, -backMs, now),
-    lastSeenAt: Math.min(live.lastSeenAt, now - silenceKeptMs(before, name, live)),
-    reportedAt: live.reportedAt - backMs,
-    readyAt: Math.max(now, live.readyAt - backMs),
-  }));
+  const nodes = mapValues(suspected.volatile.nodes, (live, name) =>
+    stepBack(live, lastEventAt - live.lastSeenAt > nodeTimeoutMs(before, name), backMs, now),
+  );
   return {
     state: withVolatile(suspected, {
       lastEventAt: now,
