@@ -28,7 +28,7 @@ export function restoredWaitsFor({ waitingFor, revision, gathers }: Restored): s
       ...(later === undefined
         ? []
         : [`the newer recovery snapshot on ${later} (\`holdfast coordinator adopt URL\` there)`]),
-    ].join(', ') || 'the wait to end'
+    ].join(', ') || (gathers === undefined ? 'the wait to end' : 'a node to report')
   );
 }
 

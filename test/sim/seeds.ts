@@ -373,6 +373,6 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 72_000_106,
     autoLease: true,
   },
-  { bug: 'an adoption did not wait for a node that had rejoined after the backup', seed: 78_000_000, edited: true },
+  { bug: 'a backup without members ended the wait for nodes at once', seed: 78_000_000, edited: true },
   { bug: 'a step back of the clock revived a lost node, and reset its fence attempts', seed: 79_000_084, power: true },
 ];

@@ -16,7 +16,7 @@ import type { Outcome } from '../model/events.ts';
 import { groupOfLease, leaseNameOf, unknownLease } from '../model/group-names.ts';
 import { event } from '../model/outcome.ts';
 import {
-  memberSince,
+  membersOf,
   newGroup,
   supports,
   withDurable,
@@ -25,7 +25,7 @@ import {
   withoutKeys,
   withVolatile,
 } from '../model/records.ts';
-import type { ClusterState, Durable, GroupRecord, Lease, NodeRecord, Restored } from '../model/state.ts';
+import type { ClusterState, Durable, GroupRecord, Lease, Restored } from '../model/state.ts';
 import { currentOwner, timingOf, unknownVoters } from './lease.ts';
 import { liveNode } from './liveness.ts';
 import { withoutRestoredRoles } from './role-lifetime.ts';
@@ -118,17 +118,14 @@ export function learnEpochs(before: ClusterState, report: Report, now: number): 
 }
 
 /**
- * C7: a node proves that the data is stale if it knows an unrecorded member. So does a member that is recorded as
- * removed, if the node has seen a later start or, after a restore, has joined since that removal.
+ * C7: a node proves that the data is stale if it knows an unrecorded member, or if it has seen a later start and knows
+ * a member that is recorded as removed.
  */
 function learnMembers(before: ClusterState, report: Report, now: number): Outcome {
   const { nodes } = before.durable;
   const isLater = learnGeneration(before, report, now).state !== before;
-  const reporter = before.durable.restored === null ? undefined : nodes[report.node];
-  const isUnrecorded = (known: NodeRecord | undefined) =>
-    known === undefined ||
-    (known.removed && (isLater || (reporter !== undefined && memberSince(reporter) > memberSince(known))));
-  const seen = (report.members ?? []).filter((name) => name !== report.node && isUnrecorded(nodes[name]));
+  const isUnrecorded = (name: string) => nodes[name] === undefined || (isLater && nodes[name].removed);
+  const seen = (report.members ?? []).filter((name) => name !== report.node && isUnrecorded(name));
   if (seen.every((name) => before.durable.restored?.unknown?.includes(name))) return { state: before, effects: [] };
   const { state, effects } = markDataStale(before, report, { by: 'members', members: seen }, now);
   const { restored } = state.durable;
@@ -140,6 +137,13 @@ function learnMembers(before: ClusterState, report: Report, now: number): Outcom
 /** C7: unrecorded members that have not proved their membership yet (recall.ts). */
 export function unknownMembers({ durable: { restored, nodes } }: ClusterState): string[] {
   return (restored?.unknown ?? []).filter((name) => nodes[name]?.removed !== false);
+}
+
+/** A readmitted member that an operator removes must not count as unrecorded again. */
+export function withoutUnknownMember(state: ClusterState, node: string): ClusterState {
+  const { restored } = state.durable;
+  if (restored?.unknown === undefined) return state;
+  return withDurable(state, { restored: { ...restored, unknown: restored.unknown.filter((name) => name !== node) } });
 }
 
 /** C7: a later document than the stored one also proves that the data is stale. */
@@ -352,11 +356,14 @@ function yetToReportInstances(state: ClusterState): string[] {
   );
 }
 
-/** Once every node has switched to this coordinator, it resumes renewals. */
+/**
+ * Once every node has switched to this coordinator, it resumes renewals. Data without members waits for a first one,
+ * whose recovery snapshot may list others.
+ */
 function endAwaitingNodes(before: ClusterState, now: number): Outcome {
   const { gathers: known, ...restored } = before.durable.restored ?? {};
-  const isComplete =
-    known !== undefined && nodeWithLaterSnapshot(before) === undefined && yetToReport(before).length === 0;
+  const haveSwitched = membersOf(before).length > 0 && yetToReport(before).length === 0;
+  const isComplete = known !== undefined && haveSwitched && nodeWithLaterSnapshot(before) === undefined;
   if (!isComplete) return { state: before, effects: [] };
   return {
     state: withDurable(before, { restored: restored as Restored }),

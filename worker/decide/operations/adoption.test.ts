@@ -2,6 +2,7 @@
 
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { restoredWaitsFor } from '../../../messages/restored.ts';
 import { ABSTAINS, KEEPS_RECOVERY_SNAPSHOT } from '../../../schemas/wire/capabilities.ts';
 import { type Adoption, nextTerm, type RecoverySnapshot, termOf } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
@@ -11,8 +12,10 @@ import { nextTick } from '../controllers.ts';
 import { emptyState } from '../decide.ts';
 import { restoreBlocker } from '../documents/after-restore.ts';
 import { coveredElsewhere } from '../leases/exclusive-keys.ts';
+import { missingSinceRestore } from '../leases/history.ts';
 import { firstVoters } from '../leases/voters.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
+import { restoredFrom } from './backup.ts';
 
 const NODES = ['alice', 'bob', 'carol'];
 const DOCUMENT = config({ db: NODES, web: NODES });
@@ -276,21 +279,62 @@ describe('a coordinator that replaces a lost one', () => {
     equal(switches(cluster, 'bob', owns(5)).problem?.code, 'gathering');
   });
 
-  for (const [when, offsetMs, waitingFor] of [
-    ['after', 1_000, ['carol']],
-    ['before', -1_000, []],
-  ] as const)
-    test(`awaits [${waitingFor}] if a snapshot from ${when} carol’s removal in the older data lists her`, () => {
+  describe('and a member of the snapshot that its own copy of the data records as removed', () => {
+    /** @param by how much later than the copy and the removal the snapshot is. */
+    function adoptedAfterRemoval(by: { ms: number; generations?: number; revisions?: number }): TestCluster {
       const cluster = TestCluster.running('alice');
       cluster.now += 60_000;
       cluster.handle({ type: 'node-remove', node: 'carol', force: true });
       const { revision, generation } = cluster.state.durable;
-      const snapshot = snapshotOf({ revision, version: `${generation}.${cluster.now + offsetMs}.0123456789abcdef` });
+      const version = `${generation + (by.generations ?? 0)}.${cluster.now + by.ms}.0123456789abcdef`;
+      const snapshot = snapshotOf({ revision: revision + (by.revisions ?? 0), version });
       cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare: snapshot }), config: DOCUMENT });
+      return cluster;
+    }
+
+    function awaited(cluster: TestCluster): readonly string[] {
       for (const node of ['alice', 'bob']) switches(cluster, node);
       const { restored } = statusOf(cluster.state, cluster.now);
-      deepEqual(restored?.gathers === undefined ? [] : restored.waitingFor, waitingFor);
+      return restored?.gathers === undefined ? [] : restored.waitingFor;
+    }
+
+    test('awaits it if the snapshot is later than the removal, by its time or its generation', () => {
+      deepEqual(awaited(adoptedAfterRemoval({ ms: 1_000 })), ['carol']);
+      deepEqual(awaited(adoptedAfterRemoval({ ms: -1_000, generations: 1 })), ['carol']);
     });
+
+    test('does not await it if the snapshot is earlier, or a standby has discarded its contents', () => {
+      deepEqual(awaited(adoptedAfterRemoval({ ms: -1_000 })), []);
+      deepEqual(awaited(adoptedAfterRemoval({ ms: 1_000, revisions: -1 })), []);
+    });
+
+    test('stops awaiting it when it is readmitted and then removed', () => {
+      const cluster = adoptedAfterRemoval({ ms: 1_000 });
+      cluster.handle({ type: 'recall', node: 'carol', publicKey: 'second', since: cluster.now + 500 });
+      equal(cluster.handle({ type: 'node-remove', node: 'carol', force: true }).refused, undefined);
+      deepEqual(awaited(cluster), []);
+    });
+
+    test('still awaits it after a backup from that wait is restored', () => {
+      const cluster = adoptedAfterRemoval({ ms: 1_000 });
+      cluster.state = { ...cluster.state, durable: restoredFrom(cluster.state, null, cluster.now, cluster.now) };
+      cluster.restart();
+      deepEqual(awaited(cluster), ['carol']);
+    });
+  });
+
+  test('waits for a first node if it starts from a backup without members, and then adopts its snapshot', () => {
+    const cluster = new TestCluster();
+    for (const node of NODES) cluster.handle({ type: 'node-remove', node, force: true });
+    const { generation } = cluster.state.durable;
+    cluster.state = { ...cluster.state, durable: restoredFrom(cluster.state, null, cluster.now, cluster.now) };
+    cluster.restart();
+    cluster.tickAfter(2 * TAKEOVER_MS);
+    equal(restoredWaitsFor(missingSinceRestore(cluster.state)), 'a node to report');
+    const spare = snapshotOf({ version: `${generation}.${cluster.now}.0123456789abcdef` });
+    cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare }), config: DOCUMENT });
+    deepEqual(missingSinceRestore(cluster.state).waitingFor, NODES);
+  });
 
   test('takes back nodes that left it by mistake, and keeps its own later changes', () => {
     const cluster = TestCluster.running('alice');

@@ -26,12 +26,14 @@ export function restoredFrom(backup: ClusterState, present: Durable | null, take
       : withLeasesOf(withSlotOf(withMembersOf(backup, present), present), present, now);
   const { durable } = withWriterLost(merged);
   const revision = Math.max(...[backup.durable, present].flatMap(revisionsOf));
+  const unknown = [...new Set([backup.durable, present].flatMap((data) => data?.restored?.unknown ?? []))];
   const restored: Restored = {
     since: now,
     reported: [],
     confirmed: false,
     longestLeaseMs: Math.max(timingOf(backup).leaseMs, ...[backup.durable, present].flatMap(leaseTimesOf)),
     ...(revision > durable.revision ? { revision } : {}),
+    ...(unknown.length > 0 && { unknown }),
   };
   const generation = Math.max(durable.generation, present?.generation ?? 0);
   if (present !== null && !isAwaitingNodes({ durable: present })) return { ...durable, generation, restored };

@@ -4,6 +4,7 @@ import type { Order } from '../../../schemas/api/order.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
 import { groupsOn, instancesOn, withoutInstances } from '../instances/instances.ts';
 import { incarnationsAlone, unknownLeasesOf } from '../leases/abstentions.ts';
+import { withoutUnknownMember } from '../leases/history.ts';
 import { ownedGroups, remainingMs, timingOf } from '../leases/lease.ts';
 import { lostSince } from '../leases/liveness.ts';
 import { isAbandoned } from '../leases/paused.ts';
@@ -152,7 +153,7 @@ export function onRemove(state: ClusterState, record: NodeRecord, force: boolean
   // Stopped instances need no `confirm-dead`.
   const stopped = Object.keys(state.durable.groups).filter((group) => !unleased.includes(group));
   return {
-    state: withNode(withoutInstances(withWriterReplicas(state, name), name, stopped), {
+    state: withNode(withoutInstances(withWriterReplicas(withoutUnknownMember(state, name), name), name, stopped), {
       ...record,
       ...forgotten,
       removed: true,

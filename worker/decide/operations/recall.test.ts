@@ -46,16 +46,6 @@ describe('C7: a member that restored data does not know', () => {
     equal(cluster.state.durable.restored, null);
   });
 
-  test('is waited for although it is recorded as removed, if a node that joined later knows it', () => {
-    const cluster = restored();
-    cluster.handle({ type: 'node-remove', node: 'carol', force: true });
-    cluster.handle({ type: 'recall', ...dave, since: cluster.now + 1_000 });
-    cluster.report('bob', { members: ['alice', 'carol'] });
-    equal(cluster.state.durable.restored?.unknown, undefined, 'bob may have missed the removal');
-    cluster.report('dave', { members: ALL });
-    deepEqual(cluster.state.durable.restored?.unknown, ['carol']);
-  });
-
   test('is not readmitted if it was removed or rekeyed after the date of its proof', () => {
     const cluster = new TestCluster();
     const joinedAt = cluster.state.durable.nodes.carol?.joinedAt ?? 0;
