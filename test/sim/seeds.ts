@@ -375,4 +375,22 @@ export const FAILED: readonly FailedSeed[] = [
   },
   { bug: 'a backup without members ended the wait for nodes at once', seed: 78_000_000, edited: true },
   { bug: 'a step back of the clock revived a lost node, and reset its fence attempts', seed: 79_000_084, power: true },
+  {
+    bug: 'the simulator replaced a running machine during an adoption',
+    seed: 83_000_150,
+    only: [
+      'node-removed',
+      'node-replaced',
+      'rekey',
+      'restore-elsewhere',
+      'coordinator-adopt',
+      'standby-coordinator',
+      'cluster-restore',
+      'wan-cut',
+      'clock-back',
+      'confirm-history',
+      'isolation',
+      'declared-dead',
+    ],
+  },
 ];

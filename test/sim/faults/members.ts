@@ -101,6 +101,7 @@ export const MEMBERS: Kinds = {
     for (const cut of cuts) cut();
     const host = cluster.replace(old);
     faults.later(8_000, () => {
+      if (!knowsItsOwners(cluster)) old.powerOff();
       if (random.chance(0.5)) faults.act({ type: 'node-remove', node: old.node, force: true });
       host.powerOn();
       if (join(host, cluster.coordinator)) cluster.world.count('joined under the name of another machine');
