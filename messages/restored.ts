@@ -36,6 +36,10 @@ export function restoredWaitsFor({ waitingFor, revision, gathers }: Restored): s
 export const awaitsOnlyDocument = ({ waitingFor, revision, gathers }: Restored): boolean =>
   waitingFor.length === 0 && revision !== undefined && gathers?.later === undefined;
 
+/** True if all nodes on record were removed, so the coordinator cannot name one to wait for. */
+export const awaitsFirstNode = ({ waitingFor, gathers }: Restored): boolean =>
+  waitingFor.length === 0 && gathers !== undefined && gathers.later === undefined;
+
 /** The next step: for `status` a condition and a fix, for `doctor` one line. */
 export function restoredRemedy(restored: Restored): { condition: string; fix: Fix; doctor: string } {
   const later = restored.gathers?.later;
@@ -43,6 +47,10 @@ export function restoredRemedy(restored: Restored): { condition: string; fix: Fi
     const advice = `holdfast coordinator adopt URL --token-file FILE, on ${later}; if it is permanently gone and powered off: holdfast node remove ${later}`;
     const condition = 'Adopt the snapshot first, because `confirm-history` would discard it';
     return { condition, fix: { advice }, doctor: advice };
+  }
+  if (awaitsFirstNode(restored) && restored.revision === undefined) {
+    const advice = 'holdfast coordinator adopt URL --token-file FILE, on a node; if there is none, join one';
+    return { condition: 'The restored data has no members', fix: { advice }, doctor: advice };
   }
   const command = 'holdfast cluster confirm-history';
   return awaitsOnlyDocument(restored)

@@ -1,6 +1,7 @@
 /** `cluster backup` and `cluster restore`. */
+
 import { setTimeout as pause } from 'node:timers/promises';
-import { restoredWaitsFor } from '../../messages/restored.ts';
+import { awaitsFirstNode, restoredWaitsFor } from '../../messages/restored.ts';
 import { VERSION } from '../../node-agent/version.ts';
 import type { Status } from '../../schemas/api/api.ts';
 import { type Backup, MAX_BACKUP_BYTES } from '../../schemas/api/backup.ts';
@@ -179,6 +180,10 @@ function remediesFor({ waitingFor, revision, gathers }: Restored): string[] {
     [
       waitingFor.length > 0 && gathers !== undefined,
       'if the cluster was deleted, or missing for an hour, its agents back off for up to five minutes; to end that, on one node: systemctl restart holdfast',
+    ],
+    [
+      awaitsFirstNode({ waitingFor, gathers }),
+      `the backup has no members; join a node, or on an existing one: ${adopt}`,
     ],
     [waitingFor.length > 0, 'for a node that is off, and only then: holdfast cluster confirm-history'],
     [gathers?.later !== undefined, 'adopt first if you need those changes: `confirm-history` discards them'],

@@ -139,7 +139,7 @@ export function unknownMembers({ durable: { restored, nodes } }: ClusterState): 
   return (restored?.unknown ?? []).filter((name) => nodes[name]?.removed !== false);
 }
 
-/** A readmitted member that an operator removes must not count as unrecorded again. */
+/** A member that an operator removes is no longer awaited. */
 export function withoutUnknownMember(state: ClusterState, node: string): ClusterState {
   const { restored } = state.durable;
   if (restored?.unknown === undefined) return state;
@@ -357,12 +357,13 @@ function yetToReportInstances(state: ClusterState): string[] {
 }
 
 /**
- * Once every node has switched to this coordinator, it resumes renewals. Data without members waits for a first one,
- * whose recovery snapshot may list others.
+ * Once every node has switched to this coordinator, it resumes renewals. If all nodes on record were removed, it waits
+ * for a first member: they may have rejoined since, which only a recovery snapshot reveals.
  */
 function endAwaitingNodes(before: ClusterState, now: number): Outcome {
   const { gathers: known, ...restored } = before.durable.restored ?? {};
-  const haveSwitched = membersOf(before).length > 0 && yetToReport(before).length === 0;
+  const areAllRemoved = Object.keys(before.durable.nodes).length > 0 && membersOf(before).length === 0;
+  const haveSwitched = !areAllRemoved && yetToReport(before).length === 0;
   const isComplete = known !== undefined && haveSwitched && nodeWithLaterSnapshot(before) === undefined;
   if (!isComplete) return { state: before, effects: [] };
   return {

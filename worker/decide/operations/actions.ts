@@ -1,9 +1,10 @@
 /** Dispatches operators' actions, and implements the simple ones. An action is applied or refused atomically. */
+
 import type { Ordered } from '../../../messages/order.ts';
 import { isServed } from '../../../messages/takeover.ts';
 import { foldSteps } from '../../../schemas/fold-steps.ts';
 import { restoredConfigBlocker } from '../documents/role-changes.ts';
-import { yetToReport } from '../leases/history.ts';
+import { unknownMembers, yetToReport } from '../leases/history.ts';
 import { actionBlockerText, inForce, requiredFirst, unmanagedReason } from '../leases/maintenance.ts';
 import { groupsOfDatabase } from '../model/databases.ts';
 import type { CoordinatorEvent, EventOf, Outcome } from '../model/events.ts';
@@ -67,6 +68,8 @@ export function onAction(state: ClusterState, action: Action, now: number): Outc
     case 'slot-clear-result':
       return withJoinedNode(state, action.node, (node) => onClearSlotResult(state, node));
     case 'node-remove':
+      if (unknownMembers(state).includes(action.node))
+        return onRemove(state, state.durable.nodes[action.node] ?? formerMember(action.node), action.force, now);
       return withJoinedNode(state, action.node, (node) => onRemove(state, node, action.force, now));
     case 'confirm-dead':
       return onConfirmDead(state, state.durable.nodes[action.node] ?? formerMember(action.node), now);

@@ -2,7 +2,7 @@
 
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { restoredWaitsFor } from '../../../messages/restored.ts';
+import { restoredRemedy, restoredWaitsFor } from '../../../messages/restored.ts';
 import { ABSTAINS, KEEPS_RECOVERY_SNAPSHOT } from '../../../schemas/wire/capabilities.ts';
 import { type Adoption, nextTerm, type RecoverySnapshot, termOf } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { Reply } from '../../../schemas/wire/reply.ts';
@@ -14,6 +14,7 @@ import { restoreBlocker } from '../documents/after-restore.ts';
 import { coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { missingSinceRestore } from '../leases/history.ts';
 import { firstVoters } from '../leases/voters.ts';
+import { withDurable } from '../model/records.ts';
 import { config, TAKEOVER_MS, TestCluster } from '../testing/cluster.ts';
 import { restoredFrom } from './backup.ts';
 
@@ -281,11 +282,15 @@ describe('a coordinator that replaces a lost one', () => {
 
   describe('and a member of the snapshot that its own copy of the data records as removed', () => {
     /** @param by how much later than the copy and the removal the snapshot is. */
-    function adoptedAfterRemoval(by: { ms: number; generations?: number; revisions?: number }): TestCluster {
+    function adoptedAfterRemoval(
+      by: { ms: number; generations?: number; revisions?: number },
+      revision = 1,
+    ): TestCluster {
       const cluster = TestCluster.running('alice');
+      cluster.state = withDurable(cluster.state, { revision });
       cluster.now += 60_000;
       cluster.handle({ type: 'node-remove', node: 'carol', force: true });
-      const { revision, generation } = cluster.state.durable;
+      const { generation } = cluster.state.durable;
       const version = `${generation + (by.generations ?? 0)}.${cluster.now + by.ms}.0123456789abcdef`;
       const snapshot = snapshotOf({ revision: revision + (by.revisions ?? 0), version });
       cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare: snapshot }), config: DOCUMENT });
@@ -315,6 +320,32 @@ describe('a coordinator that replaces a lost one', () => {
       deepEqual(awaited(cluster), []);
     });
 
+    test('stops awaiting it when it is removed without having reported, like a member without any record', () => {
+      const cluster = adoptedAfterRemoval({ ms: 1_000 });
+      cluster.report('bob', { members: ['alice', 'dave'] });
+      deepEqual(awaited(cluster), ['carol', 'dave']);
+      for (const node of ['carol', 'dave'])
+        equal(cluster.handle({ type: 'node-remove', node, force: false }).refused, undefined);
+      cluster.report('bob', { members: ['alice', 'carol', 'dave'] });
+      deepEqual(awaited(cluster), []);
+    });
+
+    test('awaits it although a later document has been applied to the copy', () => {
+      const cluster = adoptedAfterRemoval({ ms: 1_000, revisions: -1 }, 3);
+      deepEqual(awaited(cluster), ['carol']);
+    });
+
+    test('does not await it after a backup from that wait is restored over data in which the wait has ended', () => {
+      const cluster = adoptedAfterRemoval({ ms: 1_000 });
+      const durable = restoredFrom(
+        cluster.state,
+        { ...cluster.state.durable, restored: null },
+        cluster.now,
+        cluster.now,
+      );
+      equal(durable.restored?.unknown, undefined);
+    });
+
     test('still awaits it after a backup from that wait is restored', () => {
       const cluster = adoptedAfterRemoval({ ms: 1_000 });
       cluster.state = { ...cluster.state, durable: restoredFrom(cluster.state, null, cluster.now, cluster.now) };
@@ -331,9 +362,19 @@ describe('a coordinator that replaces a lost one', () => {
     cluster.restart();
     cluster.tickAfter(2 * TAKEOVER_MS);
     equal(restoredWaitsFor(missingSinceRestore(cluster.state)), 'a node to report');
+    match(restoredRemedy(missingSinceRestore(cluster.state)).doctor, /coordinator adopt.*join one/);
     const spare = snapshotOf({ version: `${generation}.${cluster.now}.0123456789abcdef` });
     cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare }), config: DOCUMENT });
     deepEqual(missingSinceRestore(cluster.state).waitingFor, NODES);
+  });
+
+  test('waits for no node if it starts from a backup of a cluster that never had one', () => {
+    const cluster = new TestCluster();
+    const backup = emptyState('shop', 'h1', 'i9', cluster.now);
+    cluster.state = { ...backup, durable: restoredFrom(backup, null, cluster.now, cluster.now) };
+    cluster.restart();
+    for (let round = 0; round < 2; round++) cluster.tickAfter(60_000);
+    equal(cluster.state.durable.restored, null);
   });
 
   test('takes back nodes that left it by mistake, and keeps its own later changes', () => {

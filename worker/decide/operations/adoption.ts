@@ -17,7 +17,7 @@ import {
 } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { namesAfter, withGroupsCarriedOver, withNewGroups } from '../documents/successors.ts';
-import { isAwaitingNodes, missingSinceRestore, unknownMembers, yetToReport } from '../leases/history.ts';
+import { isAwaitingNodes, missingSinceRestore, yetToReport } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
 import type { Effect, EventOf, Outcome } from '../model/events.ts';
 import { groupOfLease } from '../model/group-names.ts';
@@ -43,7 +43,7 @@ export function onAdopt(before: ClusterState, { adoption, config }: EventOf<'ado
   const known = withWriterLost(
     adoptsSnapshot(before, adoption).spare ? withSnapshot(before, snapshot, config, now) : before,
   );
-  const unknown = [...new Set([...unknownMembers(before), ...unrecordedMembers(known, snapshot)])];
+  const unknown = unrecordedMembers(known, snapshot);
   const restored = {
     ...(unknown.length > 0 && { unknown }),
     since: now,
@@ -72,7 +72,8 @@ export function onAdopt(before: ClusterState, { adoption, config }: EventOf<'ado
 
 /** The snapshot's members that joined after the coordinator's own data was saved, or joined again after a removal. */
 function unrecordedMembers({ durable }: ClusterState, { nodes, version, revision }: RecoverySnapshot): string[] {
-  if (revision < durable.revision) return [];
+  // a standby marks a snapshot that is older than its copy with revision 0, and replaces its version
+  if (revision === 0) return [];
   const { generation, at } = readVersion(version);
   const isUnrecorded = (known: NodeRecord | undefined) =>
     known === undefined || (known.removed && (generation > durable.generation || at > memberSince(known)));

@@ -26,7 +26,7 @@ export function restoredFrom(backup: ClusterState, present: Durable | null, take
       : withLeasesOf(withSlotOf(withMembersOf(backup, present), present), present, now);
   const { durable } = withWriterLost(merged);
   const revision = Math.max(...[backup.durable, present].flatMap(revisionsOf));
-  const unknown = [...new Set([backup.durable, present].flatMap((data) => data?.restored?.unknown ?? []))];
+  const unknown = (present ?? backup.durable).restored?.unknown ?? [];
   const restored: Restored = {
     since: now,
     reported: [],
