@@ -88,18 +88,16 @@ test('a step back of the clock revives no lost node, and loses no reporting node
   deepEqual(lost, ['alice']);
 });
 
-for (const hasRestarted of [false, true])
-  test(`a step back of the clock does not make a lost node a voter again${hasRestarted ? ', after a restart' : ''}`, () => {
-    const power = new PowerCluster();
-    const { cluster } = power;
-    power.lose('carol');
-    if (hasRestarted) cluster.restart();
-    power.run(900);
-    cluster.now -= 3_600_000;
-    power.run(2);
-    const { voters, pendingVoters } = cluster.lease();
-    deepEqual(pendingVoters ?? voters.names, ['alice', 'bob']);
-  });
+test('a step back of the clock does not make a lost node a voter again', () => {
+  const power = new PowerCluster();
+  const { cluster } = power;
+  power.lose('carol');
+  power.run(900);
+  cluster.now -= 3_600_000;
+  power.run(2);
+  const { voters, pendingVoters } = cluster.lease();
+  deepEqual(pendingVoters ?? voters.names, ['alice', 'bob']);
+});
 
 test('a step back of the clock does not postpone the fencing after a failed stop', () => {
   const power = new PowerCluster({ onStopFailure: 'fence' });

@@ -79,7 +79,7 @@ function stepBack(live: NodeLive, isLost: boolean, backMs: number, now: number):
 
 /** Called before every event. After a step back the age of a renewal is unknown, so every wait restarts. */
 export function onClock(before: ClusterState, now: number): Outcome {
-  const { lastEventAt, startedAt } = before.volatile;
+  const { lastEventAt } = before.volatile;
   if (now >= lastEventAt) return { state: withVolatile(before, { lastEventAt: now }), effects: [] };
   if (lastEventAt - now < CLOCK_STEP_MS) return { state: before, effects: [] };
   // mutant: clock-back, clock-back/again
@@ -92,8 +92,7 @@ export function onClock(before: ClusterState, now: number): Outcome {
   return {
     state: withVolatile(suspected, {
       lastEventAt: now,
-      // nodes that have not reported since the start stay lost too
-      startedAt: lastEventAt - startedAt > timingOf(before).leaseMs ? startedAt - backMs : Math.min(startedAt, now),
+      startedAt: Math.min(suspected.volatile.startedAt, now),
       doubtUntil: before.volatile.doubtUntil > lastEventAt ? now + doubtMs(before) : 0,
       nodes,
       better: {},
