@@ -36,7 +36,7 @@ export function restoredWaitsFor({ waitingFor, revision, gathers }: Restored): s
 export const awaitsOnlyDocument = ({ waitingFor, revision, gathers }: Restored): boolean =>
   waitingFor.length === 0 && revision !== undefined && gathers?.later === undefined;
 
-/** True if all nodes on record were removed, so the coordinator cannot name one to wait for. */
+/** True if the data has no members, so the coordinator cannot name one to wait for. */
 export const awaitsFirstNode = ({ waitingFor, gathers }: Restored): boolean =>
   waitingFor.length === 0 && gathers !== undefined && gathers.later === undefined;
 

@@ -81,6 +81,16 @@ test('a deleted cluster is fully restored, is marked as restored, and sends no n
   match((await cli('cluster delete shop --confirm shop')).err, /does not know yet what runs/);
 });
 
+test('a backup without members is restored at once, and the output names the next step', async () => {
+  await coordinator.createCluster('vacant', documentOf('vacant', ['alice']));
+  const file = await backUp('vacant');
+  await must('cluster delete vacant --confirm vacant');
+  match(
+    await must(`cluster restore ${file}`),
+    /waits for a node to report\n.*coordinator adopt.*if there is none, join one/,
+  );
+});
+
 test('opening an incident leaves no cursor open, which would keep a restore from dropping its table', async () => {
   await coordinator.createCluster('outage', documentOf('outage', ['alice', 'bob']));
   await webhookOf('outage');

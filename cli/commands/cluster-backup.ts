@@ -153,15 +153,17 @@ async function reportOutcome(setting: Setting, client: Client, result: object, w
   if (restored === undefined) return print(setting, answer, 'every node has reported: groups fail over again');
   const waits = `nothing fails over yet; the coordinator waits for ${restoredWaitsFor(restored)}`;
   const lines = remediesFor(restored);
-  if (setting.json || waitMs === 0) print(setting, answer, [waits, ...lines].join('\n'));
-  if (waitMs > 0)
+  // a cluster without members has no group that could fail over
+  const isFailure = waitMs > 0 && !awaitsFirstNode(restored);
+  if (setting.json || !isFailure) print(setting, answer, [waits, ...lines].join('\n'));
+  if (isFailure)
     throw new CliError(EXIT.tryAgain, `the backup is restored, but ${waits}`, { lines, next: 'holdfast status' });
 }
 
 type Restored = NonNullable<Status['restored']>;
 
 function needsOperator({ waitingFor, revision, gathers }: Restored): boolean {
-  return waitingFor.length === 0 && (revision !== undefined || gathers?.later !== undefined);
+  return waitingFor.length === 0 && (revision !== undefined || gathers !== undefined);
 }
 
 function remediesFor({ waitingFor, revision, gathers }: Restored): string[] {
@@ -183,7 +185,7 @@ function remediesFor({ waitingFor, revision, gathers }: Restored): string[] {
     ],
     [
       awaitsFirstNode({ waitingFor, gathers }),
-      `the backup has no members; join a node, or on an existing one: ${adopt}`,
+      `the backup has no members; on a node that has joined since: ${adopt}; if there is none, join one`,
     ],
     [waitingFor.length > 0, 'for a node that is off, and only then: holdfast cluster confirm-history'],
     [gathers?.later !== undefined, 'adopt first if you need those changes: `confirm-history` discards them'],

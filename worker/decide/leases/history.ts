@@ -357,13 +357,12 @@ function yetToReportInstances(state: ClusterState): string[] {
 }
 
 /**
- * Once every node has switched to this coordinator, it resumes renewals. If all nodes on record were removed, it waits
- * for a first member: they may have rejoined since, which only a recovery snapshot reveals.
+ * Once every node has switched to this coordinator, it resumes renewals. If its data has no members, it waits for a
+ * first one: nodes may have joined since, and the old coordinator may still serve them.
  */
 function endAwaitingNodes(before: ClusterState, now: number): Outcome {
   const { gathers: known, ...restored } = before.durable.restored ?? {};
-  const areAllRemoved = Object.keys(before.durable.nodes).length > 0 && membersOf(before).length === 0;
-  const haveSwitched = !areAllRemoved && yetToReport(before).length === 0;
+  const haveSwitched = membersOf(before).length > 0 && yetToReport(before).length === 0;
   const isComplete = known !== undefined && haveSwitched && nodeWithLaterSnapshot(before) === undefined;
   if (!isComplete) return { state: before, effects: [] };
   return {

@@ -346,6 +346,20 @@ describe('a coordinator that replaces a lost one', () => {
       equal(durable.restored?.unknown, undefined);
     });
 
+    test('still awaits it after the adoption of a snapshot that lacks it', () => {
+      const cluster = adoptedAfterRemoval({ ms: 1_000 });
+      const version = `7.${cluster.now + 2_000}.0123456789abcdef`;
+      const spare = snapshotOf({ revision: 0, version, nodes: snapshotOf().nodes.slice(0, 2) });
+      cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare }), config: DOCUMENT });
+      deepEqual(awaited(cluster), ['carol']);
+    });
+
+    test('still awaits it after a backup from that wait replaces an older restored one', () => {
+      const { state, now } = adoptedAfterRemoval({ ms: 1_000 });
+      const older = restoredFrom(new TestCluster().state, null, now, now);
+      deepEqual(restoredFrom(state, older, now, now).restored?.unknown, ['carol']);
+    });
+
     test('still awaits it after a backup from that wait is restored', () => {
       const cluster = adoptedAfterRemoval({ ms: 1_000 });
       cluster.state = { ...cluster.state, durable: restoredFrom(cluster.state, null, cluster.now, cluster.now) };
@@ -368,13 +382,15 @@ describe('a coordinator that replaces a lost one', () => {
     deepEqual(missingSinceRestore(cluster.state).waitingFor, NODES);
   });
 
-  test('waits for no node if it starts from a backup of a cluster that never had one', () => {
+  test('renews nothing for a node that joined after the backup, while the old coordinator may serve its peers', () => {
     const cluster = new TestCluster();
-    const backup = emptyState('shop', 'h1', 'i9', cluster.now);
+    const backup = withDurable(cluster.state, { nodes: {} });
     cluster.state = { ...backup, durable: restoredFrom(backup, null, cluster.now, cluster.now) };
     cluster.restart();
     for (let round = 0; round < 2; round++) cluster.tickAfter(60_000);
-    equal(cluster.state.durable.restored, null);
+    cluster.handle({ type: 'recall', node: 'alice', publicKey: 'key of alice', since: cluster.now });
+    cluster.report('alice', { ...ABLE, ...owns(1), newestOnly: false, members: ['bob', 'carol'] });
+    equal(switches(cluster, 'alice', owns(1)).problem?.code, 'gathering');
   });
 
   test('takes back nodes that left it by mistake, and keeps its own later changes', () => {

@@ -17,7 +17,7 @@ import {
 } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { namesAfter, withGroupsCarriedOver, withNewGroups } from '../documents/successors.ts';
-import { isAwaitingNodes, missingSinceRestore, yetToReport } from '../leases/history.ts';
+import { isAwaitingNodes, missingSinceRestore, unknownMembers, yetToReport } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
 import type { Effect, EventOf, Outcome } from '../model/events.ts';
 import { groupOfLease } from '../model/group-names.ts';
@@ -43,7 +43,7 @@ export function onAdopt(before: ClusterState, { adoption, config }: EventOf<'ado
   const known = withWriterLost(
     adoptsSnapshot(before, adoption).spare ? withSnapshot(before, snapshot, config, now) : before,
   );
-  const unknown = unrecordedMembers(known, snapshot);
+  const unknown = [...new Set([...unknownMembers(before), ...unrecordedMembers(known, snapshot)])];
   const restored = {
     ...(unknown.length > 0 && { unknown }),
     since: now,

@@ -26,7 +26,9 @@ export function restoredFrom(backup: ClusterState, present: Durable | null, take
       : withLeasesOf(withSlotOf(withMembersOf(backup, present), present), present, now);
   const { durable } = withWriterLost(merged);
   const revision = Math.max(...[backup.durable, present].flatMap(revisionsOf));
-  const unknown = (present ?? backup.durable).restored?.unknown ?? [];
+  // current data that awaits no node knows every member
+  const waits = present?.restored === null ? [] : [backup.durable.restored, present?.restored];
+  const unknown = [...new Set(waits.flatMap((wait) => wait?.unknown ?? []))];
   const restored: Restored = {
     since: now,
     reported: [],
