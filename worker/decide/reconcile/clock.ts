@@ -60,7 +60,7 @@ function shiftProbes(live: NodeLive, byMs: number, now: number): NodeLive {
   return { ...live, standings, replication, firstSeenAt, ...(devices && { devices }) };
 }
 
-/** After a step back, the timeout of a node that is not lost restarts. Every other period keeps its age. */
+/** After a step back, a node's timeout restarts unless it is lost. Its refusals and failed stops keep their ages. */
 function stepBack(live: NodeLive, isLost: boolean, backMs: number, now: number): NodeLive {
   const { lastSeenAt, backAt, abstainedAt, refusesSince } = live;
   return {
