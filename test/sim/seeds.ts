@@ -393,4 +393,5 @@ export const FAILED: readonly FailedSeed[] = [
       'declared-dead',
     ],
   },
+  { bug: 'an older owner ran a part of its group without a reason in status', seed: 88_000_666, workloads: true },
 ];

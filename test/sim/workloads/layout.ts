@@ -34,8 +34,7 @@ export class WorkloadLayout {
     this.#namesEngine = random.chance(0.5);
     if (this.#capable.length === 0) return;
     const isMixed = isEdited && this.#capable.length < hosts.length;
-    const replaced = isMixed ? [] : ['web', 'mail', ...LOOSE_ADDRESSES];
-    for (const id of [...replaced, 'guest', 'shop']) this.types.set(id, random.pick(TYPES));
+    for (const id of ['web', 'mail', ...LOOSE_ADDRESSES, 'guest', 'shop']) this.types.set(id, random.pick(TYPES));
     if (isMixed || random.chance(0.3)) this.#added.app = { on: [...hosts], resources: [this.#written({ id: 'shop' })] };
     if (!random.chance(0.3)) return;
     this.types.set(PROXY, random.pick(['container', 'compose']));

@@ -19,6 +19,7 @@ import { unmanagedReason } from '../leases/maintenance.ts';
 import { newGroup, supports, withDurable } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { alreadyRunning } from '../placement/already-running.ts';
+import { capabilityViolation } from '../placement/capabilities.ts';
 import { clearFailuresIfChanged } from '../placement/failure.ts';
 import { awaitedGroups } from '../placement/prerequisites.ts';
 import { projectionOf } from '../placement/projection.ts';
@@ -220,7 +221,7 @@ function effectOn(
   const isEqual = areEqual(before, after);
   const settings = isEqual
     ? ''
-    : `${failbackText(record, after, states.after)}${requiresText(before, after)}${stopFailureText(before, after)}${fenceText(before, after, owner, states.after)}`;
+    : `${unsupportedText(group, owner, states.after)}${failbackText(record, after, states.after)}${requiresText(before, after)}${stopFailureText(before, after)}${fenceText(before, after, owner, states.after)}`;
   // Compare the owner's view: differences on other nodes do not affect it.
   const sentResources = ({ resources }: GroupConfig) =>
     resources.filter(isLeft).map((one) => (owner === undefined ? one : onNode(one, owner)));
@@ -335,6 +336,12 @@ function evictionText(name: string, owner: string, { state, after }: Next): stri
   const candidates = rank(after, record, now, { asked: true });
   const next = candidates.find(({ node, eligible }) => eligible && node !== owner)?.node;
   return `${why}: stops on ${owner}, ${next === undefined ? 'and waits until it can start elsewhere' : `starts on ${next}`}`;
+}
+
+/** For an owner that keeps the group although its agent is too old for a part of it. */
+function unsupportedText(group: string, owner: string | undefined, after: ClusterState): string {
+  const violation = owner === undefined ? undefined : capabilityViolation(after, group, owner);
+  return violation === undefined ? '' : `; but ${owner} ${reasonText(violation, { group })}`;
 }
 
 function failbackText(record: GroupRecord | undefined, { failbackMs }: GroupConfig, after: ClusterState): string {

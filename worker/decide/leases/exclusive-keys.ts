@@ -4,8 +4,8 @@
  * covers it. A resource that changes groups on one node keeps running, if the agent can transfer it.
  */
 import type { GroupConfig } from '../../../schemas/document/config.ts';
-import { type ExclusiveKeys, exclusiveKeysIn } from '../../../schemas/resources/index.ts';
-import { TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
+import { type ExclusiveKeys, exclusiveKeysIn, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
+import { knowsType, TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import type { GroupReport, Report } from '../../../schemas/wire/report.ts';
 import { nodeRevision } from '../../../schemas/wire/revisions.ts';
 import { droppedPrimary } from '../model/databases.ts';
@@ -252,7 +252,10 @@ export function updateCoveredKeys(before: ClusterState, now: number): Outcome {
 export function isIncomplete(state: ClusterState, group: GroupRecord, now: number): boolean {
   const listed = group.run?.resources ?? [];
   const declared = state.durable.config?.groups[group.name]?.resources ?? [];
-  if (listed.length === 0 || declared.every(({ id }) => listed.some((one) => one.id === id))) return false;
+  const { abilities = [] } = state.durable.nodes[group.lease?.owner ?? ''] ?? {};
+  const isListed = (resource: ResourceDeclaration) =>
+    listed.length === 0 ? knowsType(abilities, resource) : listed.some(({ id }) => id === resource.id);
+  if (declared.every(isListed)) return false;
   return unmanagedReason(state, group, now) === undefined;
 }
 

@@ -7,7 +7,6 @@ import { refuses } from '../../../messages/refusals.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { GroupConfig } from '../../../schemas/document/config.ts';
 import { MAX_NODES } from '../../../schemas/limits.ts';
-import { missingCapabilities } from '../../../schemas/resources/index.ts';
 import { FENCES_POWER, RESETS_ALWAYS } from '../../../schemas/wire/capabilities.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { canRunEverywhere, instanceOn } from '../instances/instances.ts';
@@ -24,6 +23,7 @@ import { conditionsOf } from '../model/conditions.ts';
 import { iso } from '../model/records.ts';
 import type { ClusterState, GroupRecord, NodeRecord } from '../model/state.ts';
 import { alreadyRunning } from './already-running.ts';
+import { capabilityViolation } from './capabilities.ts';
 import { apartViolations, preemptionPreference, yieldingOn } from './displacement.ts';
 import { activeFailure } from './failure.ts';
 import { needsMoveOf, needsViolations } from './needs.ts';
@@ -87,7 +87,7 @@ export function nodeViolations(state: ClusterState, group: GroupRecord, node: st
   const config = state.durable.config?.groups[group.name];
   const fence = fencingViolation(config, record);
   if (fence !== undefined) against.push(fence); // mutant: fence
-  const unknown = capabilityViolation(config, record);
+  const unknown = capabilityViolation(state, group.name, node);
   if (unknown !== undefined) against.push(unknown);
   const failure = activeFailure(group, node, now);
   if (failure !== undefined)
@@ -127,18 +127,6 @@ function fencingViolation(config: GroupConfig | undefined, { fuse, abilities }: 
       ? 'its agent does not support `fence: always`; upgrade it'
       : 'its guard is older than its agent and does not support `fence: always`; replace it while the node is empty (docs/operate.md#replace-the-guard)';
   return refuses('reset-unsupported', 'fence', detail);
-}
-
-/** A feature of the group that the node's agent does not support, and is therefore not sent. */
-function capabilityViolation(
-  config: GroupConfig | undefined,
-  { abilities = [], agentVersion }: NodeRecord,
-): Reason | undefined {
-  if (agentVersion === null) return undefined;
-  for (const resource of config?.resources ?? [])
-    for (const { refusal } of missingCapabilities(abilities, resource))
-      if (refusal !== undefined) return refuses('agent-too-old', resource.id, `its agent knows ${refusal}; upgrade it`);
-  return undefined;
 }
 
 /** False if `constraintViolations` can be skipped. Every node is evaluated for every group, and few have any. */

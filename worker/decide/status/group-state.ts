@@ -25,6 +25,7 @@ import { memoized, memoizedByGroup } from '../model/memo.ts';
 import { event } from '../model/outcome.ts';
 import { iso, supports, withGroup } from '../model/records.ts';
 import type { ClusterState, GroupRecord, Lease } from '../model/state.ts';
+import { capabilityViolation } from '../placement/capabilities.ts';
 import { firstOwnerBlocker } from '../placement/first-owner.ts';
 import { needsMoveOf, needsStatusOf, unmetText } from '../placement/needs.ts';
 import { orphanViolation } from '../placement/orphans.ts';
@@ -342,7 +343,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
   switch (run.state) {
     case 'running':
     case 'degraded': {
-      const missing = stillMissing(state, group, now);
+      const missing = unsupportedState(state, group, now) ?? stillMissing(state, group, now);
       if (missing !== undefined) return missing;
       if (isIncomplete(state, group, now)) return { state: 'starting' };
       const reason = run.reason ?? firstFailingCheckText(run.resources);
@@ -390,6 +391,15 @@ function unmetNeedsState(state: ClusterState, group: GroupRecord, now: number): 
   const since = { text: `since ${iso(found.since)} `, brief: '', quotes: needs[0]?.quotes };
   const phrases = [since, `${owner} does not meet `, ...clauses([...needs, then])];
   return shownAs(isDegraded ? 'degraded' : 'running', 'need-unmet', ...phrases);
+}
+
+/** The state of a group whose owner's agent is too old for a part of it, while no other node can take it. */
+function unsupportedState(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
+  const node = group.lease?.owner ?? '';
+  const violation = capabilityViolation(state, group.name, node);
+  if (violation === undefined) return undefined;
+  const shown = isIncomplete(state, group, now) ? 'waiting' : 'degraded';
+  return shownAs(shown, 'owner-too-old', quote(`${node} `, violation, { group: group.name, node }));
 }
 
 /** Why the owner does not run the whole group yet: another lease covers the rest. */

@@ -4,7 +4,8 @@ import { type Phrase, reasonFrom } from '../../../messages/reason-parts.ts';
 import type { Reason } from '../../../schemas/api/decisions.ts';
 import type { GroupState, ReasonPart } from '../../../schemas/api/status.ts';
 
-type OwnerCode = 'owner-lost' | 'owner-left' | 'owner-restarted' | 'owner-replaced' | 'pause-extension';
+type OwnerCode =
+  'owner-lost' | 'owner-too-old' | 'owner-left' | 'owner-restarted' | 'owner-replaced' | 'pause-extension';
 type RunCode = 'releasing' | 'awaits-standby' | 'restarting' | 'owner-reported' | 'check-failing' | 'need-unmet';
 type PlacementCode = Reason['rule'] | 'no-eligible-node' | 'claimant-waits' | 'stop-unconfirmed' | 'awaits-fencing';
 type InstanceCode = 'instances-down' | 'replication-unhealthy' | 'no-quorum';
