@@ -56,7 +56,7 @@ export class ConfigQueue {
       });
   }
 
-  /** Applies the configuration again, for a group that was waiting to switch between leased and everywhere. */
+  /** Applies the newest configuration again: the policy has changed, or a group was waiting for another to stop. */
   reapply(): void {
     if (this.newest !== undefined) this.enqueue(this.newest);
   }

@@ -139,7 +139,7 @@ export class Groups {
     this.#endWatch = machine.watchPolicy(() => {
       if (this.#config === undefined) return;
       deps.log.info('policy.yaml has changed: reloading');
-      this.#queue.enqueue(this.#config);
+      this.#queue.reapply();
     });
   }
 

@@ -107,3 +107,11 @@ test('an orphan is stopped at once if a document moves it while a tolerant group
   await node.clock.pass(1_000);
   deepEqual(node.actions, ['web force x']);
 });
+
+test('a policy change does not reinstate the configuration that a queued one replaces', async () => {
+  const node = await running({ db: ['x'], web: [] });
+  node.configure({ db: [], web: ['x'] });
+  node.changePolicy();
+  await settle(node);
+  deepEqual([node.reports, node.violations], [{ db: [], web: ['x running'] }, []]);
+});

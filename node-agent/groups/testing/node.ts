@@ -28,6 +28,8 @@ export class TestNode {
   delayMs = () => 1;
   /** Why a group leaves orphans alone. */
   tolerance = nothing;
+  /** Notifies the agent that its policy has changed. */
+  changePolicy;
   groups;
   #disk = { config: undefined, everywhere: [] };
   #config;
@@ -122,7 +124,10 @@ export class TestNode {
         probes: {},
         nodeBlocker: async () => undefined,
         releaseUnits: async () => true,
-        watchPolicy: () => nothing,
+        watchPolicy: (onChange) => {
+          this.changePolicy = onChange;
+          return nothing;
+        },
         watchHost: () => nothing,
         files: { saveConfig: save('config'), saveEverywhere: save('everywhere') },
         policy: () => ({ load: async () => ({ policy }), notice: nothing, script: nothing }),
