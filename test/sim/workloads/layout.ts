@@ -51,11 +51,18 @@ export class WorkloadLayout {
     return { ...named, id, ...policy, ...this.#times };
   }
 
+  /** Adds a node that runs workloads if there is none, so that the group can run. */
+  #withCapable(nodes: string[]): string[] {
+    return nodes.some((node) => this.#capable.includes(node)) ? nodes : [...nodes, ...this.#capable.slice(0, 1)];
+  }
+
   addTo(document: Document): Document {
     const groups = Object.entries(document.groups).map(([name, group]) => {
       const hasGuest = name === DATA && [group.on ?? []].flat().every((host) => this.#capable.includes(host));
       const resources = [...(group.resources ?? []), ...(hasGuest ? [{ id: 'guest' }] : [])];
-      return [name, { ...group, resources: resources.map((one) => this.#written(one)) }];
+      const hasWorkload = resources.some(({ id = '' }) => this.types.has(id));
+      const on = hasWorkload && group.on !== undefined ? { on: this.#withCapable([group.on].flat()) } : {};
+      return [name, { ...group, ...on, resources: resources.map((one) => this.#written(one)) }];
     });
     return { ...document, groups: { ...this.#added, ...Object.fromEntries(groups) } };
   }
