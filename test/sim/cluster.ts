@@ -55,6 +55,7 @@ export class Cluster {
   readonly kind: ClusterKind;
   readonly features: Features;
   readonly workloads: WorkloadLayout | undefined;
+  readonly firstConfig: Config;
   /** The timing of the initial document; with `lease: auto`, that of `default`. */
   readonly timing: LeaseTiming;
   /** The coordinator that operators talk to. */
@@ -100,7 +101,8 @@ export class Cluster {
         ? new WorkloadLayout(this.world.random, hosts, versions, Kind === EditedKind)
         : undefined;
     this.#replacedLease = options.autoLease === true ? JSON.stringify(this.kind.document().lease) : undefined;
-    this.timing = this.config.timing;
+    this.firstConfig = this.config;
+    this.timing = this.firstConfig.timing;
     if (ruleName.includes('apart')) this.world.referee.apart = ['db', 'log'];
     if (ruleName !== '') this.world.count(`rule: ${ruleName}`);
     this.wan = new Network(this.world, 1, 25);

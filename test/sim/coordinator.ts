@@ -55,6 +55,16 @@ export interface Platform {
   readonly reporter?: (time: Time) => Reporter;
 }
 
+const CREATED_AT = 1_700_000_000_000;
+
+/** A backup of the cluster with its first document, taken before any node joined. */
+export function backupBeforeJoin(world: World, config: Config): CopyPage[] {
+  const disk = new CoordinatorDisk(world);
+  const created = emptyState(config.cluster, 'h1', 'i0', CREATED_AT - 1);
+  disk.fill(world.product.decide(created, { type: 'apply', config }, CREATED_AT - 1).state.durable);
+  return disk.pages();
+}
+
 export class Coordinator {
   readonly #world: World;
   readonly #send: (node: string, message: DownMessage) => void;
@@ -93,7 +103,7 @@ export class Coordinator {
   ) {
     this.#world = world;
     this.#platform = platform;
-    this.#offset = platform.beginsAt ?? 1_700_000_000_000;
+    this.#offset = platform.beginsAt ?? CREATED_AT;
     this.#idle = new Timer(world, () => this.#hibernate());
     this.#send = send;
     this.#decisions = watchedDecisions(world, () => this.wall());

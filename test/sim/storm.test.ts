@@ -60,6 +60,7 @@ const AIMS = {
 const RARE = {
   'operation: confirmHistory': ['confirm-history', 'cluster-restore', 'long-absence'],
   'apply refused after a restore': ['cluster-restore', 'restore-elsewhere'],
+  'backup from before the first join': ['cluster-restore', 'restore-elsewhere'],
   'left with groups running': ['leave'],
   'guard replaced in a pause': ['hands-off', 'guard-lost'],
   'watchdog reset': ['kernel-hangs', 'agent-pause', 'hanging-stops', 'isolation'],

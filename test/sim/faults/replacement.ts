@@ -4,9 +4,9 @@ import { epochsIn } from '../../../node-agent/state/index.ts';
 import type { CopyPage } from '../../../schemas/api/copy.ts';
 import type { Adoption } from '../../../schemas/wire/recovery-snapshot.ts';
 import { writeCopy } from '../../../worker/cluster/copy/copy-on-disk.ts';
-import { missingSinceRestore } from '../../../worker/decide/leases/history.ts';
+import { missingSinceRestore, unknownMembers } from '../../../worker/decide/leases/history.ts';
 import type { Cluster } from '../cluster.ts';
-import type { Coordinator } from '../coordinator.ts';
+import { backupBeforeJoin, type Coordinator } from '../coordinator.ts';
 import type { Host } from '../host.ts';
 import { isMember } from '../membership.ts';
 import type { Faults, Kinds } from './faults.ts';
@@ -95,6 +95,20 @@ function replace(faults: Faults, prepare?: (next: Coordinator, pages: readonly C
   });
 }
 
+/** The backup that the operator restores: usually the recent one. */
+function chosenBackup({ cluster: { world, firstConfig }, random }: Faults, recent: readonly CopyPage[]) {
+  if (random.chance(0.8)) return recent;
+  world.count('backup from before the first join');
+  return backupBeforeJoin(world, firstConfig);
+}
+
+/** `holdfast node remove` of a member that is off, and that only a recovery snapshot lists. */
+function removeUnrecorded({ cluster: { coordinator, world } }: Faults, node: string): void {
+  if (!coordinator.act({ type: 'node-remove', node, force: true })) return;
+  world.count('unrecorded member removed');
+  world.referee.forgetEpochs();
+}
+
 export const REPLACEMENT: Kinds = {
   'cluster-restore': (faults) => {
     const { cluster } = faults;
@@ -103,20 +117,23 @@ export const REPLACEMENT: Kinds = {
     const pages = coordinator.disk.pages();
     faults.later(20_000, () => {
       if (coordinator !== cluster.coordinator || coordinator.wake() === undefined) return;
-      if (coordinator.restoreBackup(pages)) faults.later(10_000, () => cluster.chooseDocument());
+      if (coordinator.restoreBackup(chosenBackup(faults, pages))) faults.later(10_000, () => cluster.chooseDocument());
     });
   },
   'coordinator-adopt': (faults) => replace(faults),
   'standby-coordinator': (faults) =>
     replace(faults, (next, pages) => writeCopy(next.disk.database, pages, next.wall())),
-  'restore-elsewhere': (faults) => replace(faults, (next, pages) => next.restoreBackup(pages)),
+  'restore-elsewhere': (faults) => replace(faults, (next, pages) => next.restoreBackup(chosenBackup(faults, pages))),
   // an operator vouches only for nodes that are off, and when no other coordinator runs
-  'confirm-history': ({ cluster }) => {
+  'confirm-history': (faults) => {
+    const { cluster, random } = faults;
     const { coordinator, coordinators, world } = cluster;
     const { state } = coordinator;
     if (state?.durable.restored == null || coordinators.some((one) => one !== coordinator && !one.isRetired)) return;
     const missing = missingSinceRestore(state);
     if (missing.waitingFor.length === 0 || !missing.waitingFor.every((node) => cluster.isOff(node))) return;
+    const [unrecorded] = unknownMembers(state);
+    if (unrecorded !== undefined && random.chance(0.5)) return removeUnrecorded(faults, unrecorded);
     if (coordinator.act({ type: 'confirm-history' })) world.referee.forgetEpochs();
   },
 };
