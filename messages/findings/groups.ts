@@ -383,7 +383,9 @@ function failureOf({ resource, node, reason }: NonNullable<GroupStatus['halted']
 }
 
 /** A paused group blocks the upgrade by its pause alone. */
-function unlessServed({ name, group: { state, paused } }: Target) {
+function unlessServed({ name, group: { state, paused, reasonCode } }: Target) {
+  // the upgrade is the repair
+  if (reasonCode === 'owner-too-old') return false;
   return (
     paused === undefined && !isServed(state) && { detail: `is not served (${state})`, fix: `holdfast why ${name}` }
   );

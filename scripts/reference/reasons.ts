@@ -91,7 +91,7 @@ const STATES: Readonly<Record<StateCode, string>> = {
   'owner-reported': "The text in `reason` comes from the owner's report.",
   'check-failing': 'A health check is failing.',
   'need-unmet': 'The owner does not meet an entry of `needs`.',
-  'owner-too-old': "The owner's agent lacks a feature of the group, and no other node can take the group.",
+  'owner-too-old': "The owner's agent lacks a feature of the group, and runs it without that.",
   'instances-down': 'An everywhere group is not served on some or all nodes. See `everywhere`.',
   'replication-unhealthy': 'A database instance has crashed, is not replicating, or fails its probe.',
   'no-quorum': 'No database instance has quorum, and an absent node may have newer writes.',

@@ -168,6 +168,11 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
       ? undefined
       : 'it was removed, but is still on record';
   if (waitReasons(state, name, now).length > 0) return undefined;
+  if (
+    shown.reasonCode === 'owner-too-old' &&
+    hosts.some(({ node, version }) => node === owner && !runsWorkloads(version))
+  )
+    return undefined;
   if (shown.state === 'waiting' && hasUnmanagedOrphan(state, group, now)) return undefined;
   if (shown.state === 'waiting' && awaitsManualStop(cluster, group, shown)) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && cannotRelease(cluster, owner)) return undefined;

@@ -10,6 +10,7 @@ import { isSameConfig } from './coordinator-disk.ts';
 import { acceptLoss, moveIfAsked, repairInstances } from './databases/operator.ts';
 import { EditedKind } from './editor.ts';
 import { adoptFrom } from './faults/replacement.ts';
+import { statusNow } from './liveness.ts';
 import { isMember, join } from './membership.ts';
 
 const ROUND_MS = 10_000;
@@ -64,6 +65,7 @@ export class Operator {
       for (const group of groups) coordinator.act({ type: 'cleanup', group });
     if (world.now - this.#arrivedAt >= STRANDED_MS + STRANDED_LEASES * this.#cluster.timing.leaseMs)
       this.#freeStranded();
+    this.#moveFromOlderOwners();
     this.#repairDatabase();
     world.after(ROUND_MS, () => this.#round(visit));
   }
@@ -109,6 +111,14 @@ export class Operator {
     for (const group of cluster.groups)
       if (cluster.world.now === this.#arrivedAt || groups[group]?.desired === 'stopped')
         coordinator.act({ type: 'group-start', group, operation: cluster.operation() });
+  }
+
+  /** Moves each group whose owner cannot run all of it, as `status` advises. */
+  #moveFromOlderOwners(): void {
+    const cluster = this.#cluster;
+    for (const [group, { reasonCode }] of Object.entries(statusNow(cluster)?.groups ?? {}))
+      if (reasonCode === 'owner-too-old')
+        cluster.coordinator.act({ type: 'move', group, to: null, operation: cluster.operation() });
   }
 
   #repairDatabase(): void {

@@ -12,7 +12,7 @@ import {
   onNode,
   type ResourceDeclaration,
 } from '../../../schemas/resources/index.ts';
-import { TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
+import { asKnownBy, knowsType, TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import { declaredKeys } from '../leases/exclusive-keys.ts';
 import { hasOlderConfig, missingSinceRestore } from '../leases/history.ts';
 import { unmanagedReason } from '../leases/maintenance.ts';
@@ -224,7 +224,7 @@ function effectOn(
     : `${unsupportedText(group, owner, states.after)}${failbackText(record, after, states.after)}${requiresText(before, after)}${stopFailureText(before, after)}${fenceText(before, after, owner, states.after)}`;
   // Compare the owner's view: differences on other nodes do not affect it.
   const sentResources = ({ resources }: GroupConfig) =>
-    resources.filter(isLeft).map((one) => (owner === undefined ? one : onNode(one, owner)));
+    resources.filter(isLeft).flatMap((one) => (owner === undefined ? one : asRunBy(states.after, owner, one)));
   const [old, now] = [sentResources(before), sentResources(after)];
   const differing = changedMembers(old, now);
   const changed = listed([...differing]);
@@ -338,10 +338,16 @@ function evictionText(name: string, owner: string, { state, after }: Next): stri
   return `${why}: stops on ${owner}, ${next === undefined ? 'and waits until it can start elsewhere' : `starts on ${next}`}`;
 }
 
+/** The resource as this node would run it; none if its agent is too old for the resource. */
+function asRunBy({ durable }: ClusterState, node: string, resource: ResourceDeclaration): ResourceDeclaration[] {
+  const { abilities = [] } = durable.nodes[node] ?? {};
+  return knowsType(abilities, resource) ? [asKnownBy(abilities, onNode(resource, node))] : [];
+}
+
 /** For an owner that keeps the group although its agent is too old for a part of it. */
 function unsupportedText(group: string, owner: string | undefined, after: ClusterState): string {
   const violation = owner === undefined ? undefined : capabilityViolation(after, group, owner);
-  return violation === undefined ? '' : `; but ${owner} ${reasonText(violation, { group })}`;
+  return violation === undefined ? '' : `; ${owner} ${reasonText(violation, { group })}`;
 }
 
 function failbackText(record: GroupRecord | undefined, { failbackMs }: GroupConfig, after: ClusterState): string {

@@ -14,6 +14,7 @@ const address = { type: 'vip', id: 'ip', address: '192.0.2.10/24' } as const;
 const ip = declare(address);
 const routed = declare({ ...address, routes: [{ to: 'default', via: '192.0.2.1', table: 100 }] });
 const web = declare({ type: 'container', id: 'web', name: 'web' });
+const optional = { ...web, policy: { ...web.policy, critical: false } };
 
 function documentWith(resources: readonly ResourceDeclaration[]) {
   const plain = config({ db: ['alice', 'bob'] });
@@ -22,32 +23,27 @@ function documentWith(resources: readonly ResourceDeclaration[]) {
 }
 
 const CASES = [
-  { change: 'a container is added', resources: [ip, web], running: ['ip'], shown: 'waiting' },
-  { change: 'a container replaces every resource', resources: [web], running: [], shown: 'waiting' },
-  { change: 'an address gets routes', resources: [routed], running: ['ip'], shown: 'degraded' },
+  { change: 'a container is added', resources: [ip, web], shown: 'waiting', planned: 'no restart' },
+  { change: 'an optional container is added', resources: [ip, optional], shown: 'degraded', planned: 'no restart' },
+  { change: 'a container replaces the address', resources: [web], shown: 'waiting', planned: 'alice stops ip' },
+  { change: 'the address gets routes', resources: [routed], shown: 'degraded', planned: 'no restart' },
 ];
+const REFUSAL = 'alice refuses \\w+: its agent knows no .*; upgrade it';
 
-for (const { change, resources, running, shown } of CASES)
-  test(`if ${change}, an older owner keeps the group with a reason until another node can take it`, () => {
+for (const { change, resources, shown, planned } of CASES)
+  test(`if ${change}, an older owner keeps the group, and plan and status name the cause`, () => {
     const cluster = TestCluster.running('alice', documentWith([ip]));
     const next = documentWith(resources);
-    const planned = () => planChange(cluster.state, 'a', 'b', next).effects[0];
-    const upgradeBob = () => cluster.report('bob', { abilities: [ROUTES, RUNS_WORKLOADS] });
-    match(planned()?.detail ?? '', /; but alice refuses \w+: its agent knows no .*; upgrade it/);
-    upgradeBob();
-    deepEqual([planned()?.effect, planned()?.detail.endsWith('stops on alice, starts on bob')], ['moves', true]);
-    cluster.report('bob');
+    match(planChange(cluster.state, 'a', 'b', next).effects[0]?.detail ?? '', new RegExp(`^${planned}.*; ${REFUSAL}$`));
 
     cluster.handle({ type: 'apply', config: next });
-    cluster.report('bob');
-    const reported = running.map((id) => ({ id, state: 'running' as const }));
-    cluster.renew('alice', 1, { groups: [{ group: 'db', epoch: 1, state: 'running', forMs: 0, resources: reported }] });
+    cluster.report('bob', { abilities: [ROUTES, RUNS_WORKLOADS] });
+    const running = resources.flatMap(({ id }) => (id === 'ip' ? { id, state: 'running' as const } : []));
+    const run = { group: 'db', epoch: 1, state: 'running', forMs: 0, resources: running, reason: 'slow' } as const;
+    cluster.renew('alice', 1, { groups: [run] });
     const { state, reasonCode, reason = '' } = statusOf(cluster.state, cluster.now).groups.db ?? {};
     deepEqual([state, reasonCode], [shown, 'owner-too-old']);
-    match(reason, /^alice refuses \w+: its agent knows no .*; upgrade it/);
-    equal(isUpAnyway(cluster.state, 'db', cluster.now), shown === 'degraded');
+    match(reason, new RegExp(`^${REFUSAL}, or move the group; slow$`));
+    equal(isUpAnyway(cluster.state, 'db', cluster.now), resources.length === running.length);
     equal(releaseOrder(cluster.state, cluster.group(), cluster.now), undefined);
-
-    upgradeBob();
-    match(releaseOrder(cluster.state, cluster.group(), cluster.now) ?? '', /alice is too old for it; bob can take it/);
   });

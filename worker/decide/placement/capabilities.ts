@@ -5,7 +5,10 @@ import type { Reason } from '../../../schemas/api/decisions.ts';
 import { missingCapabilities } from '../../../schemas/resources/index.ts';
 import type { ClusterState } from '../model/state.ts';
 
-/** The first such feature. It makes the node ineligible, and an owner passes the group on (../reconcile/release.ts). */
+/**
+ * The first such feature, which makes the node ineligible. An owner keeps the group and runs the rest, because it could
+ * not take the group back if a move failed.
+ */
 export function capabilityViolation({ durable }: ClusterState, group: string, node: string): Reason | undefined {
   const record = durable.nodes[node];
   if (record === undefined || record.agentVersion === null) return undefined;

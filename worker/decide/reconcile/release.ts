@@ -1,13 +1,11 @@
 /** When an owner must release a group, and in which order: a group leaves before those in its `after` and `with`. */
 
 import type { Candidate } from '../../../schemas/api/decisions.ts';
-import { runsEverywhere } from '../instances/instances.ts';
 import { coveredElsewhere } from '../leases/exclusive-keys.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
 import { isPinnedToOwner } from '../leases/maintenance.ts';
 import { memoized, memoizedByGroup } from '../model/memo.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
-import { capabilityViolation } from '../placement/capabilities.ts';
 import { isStoppingAnywhere } from '../placement/instance-order.ts';
 import { bestNode, ownReasonToLeave, rank } from '../placement/ranking.ts';
 import { isAway, leadersOf, notReady, relationsOf } from '../placement/relations.ts';
@@ -47,8 +45,7 @@ export const reasonToLeave = memoizedByGroup(undefined, (state, group, now): str
     ownReasonToLeave(state, group, now) ??
     followed(state, group, now) ??
     displaced(state, group, now) ??
-    separated(state, group.name, now) ??
-    unsupported(state, group, now)
+    separated(state, group.name, now)
   );
 });
 
@@ -56,14 +53,6 @@ export const reasonToLeave = memoizedByGroup(undefined, (state, group, now): str
 function displaced(state: ClusterState, { name, lease }: GroupRecord, now: number): string | undefined {
   const claimant = displacedBy(state, name, now);
   return claimant === undefined ? undefined : `it gives way to ${claimant}, which needs ${lease?.owner}`;
-}
-
-/** The owner's agent is too old for a part of the group. It runs the rest until another node is eligible. */
-function unsupported(state: ClusterState, group: GroupRecord, now: number): string | undefined {
-  const owner = currentOwner(state, group, now);
-  if (owner === undefined || capabilityViolation(state, group.name, owner) === undefined) return undefined;
-  const place = runsEverywhere(state, group.name) ? undefined : elsewhere(state, group.name, now);
-  return place === undefined ? undefined : `the agent of ${owner} is too old for it; ${place} can take it`;
 }
 
 /** `with`: the group follows its leader. */

@@ -11,7 +11,8 @@ import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_LEASE_MS } from '../../../schemas/lease-timing.ts';
 import { NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { because, namesText, stateText } from '../../../schemas/phrases.ts';
-import { RELEASES_ON_REQUEST } from '../../../schemas/wire/capabilities.ts';
+import { isNeeded } from '../../../schemas/resources/index.ts';
+import { knowsType, RELEASES_ON_REQUEST } from '../../../schemas/wire/capabilities.ts';
 import { type CoveredKey, coveredElsewhere, isIncomplete, withheld } from '../leases/exclusive-keys.ts';
 import { missingSinceRestore, staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, isRestarting, remainingMs, timingOf } from '../leases/lease.ts';
@@ -343,10 +344,10 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
   switch (run.state) {
     case 'running':
     case 'degraded': {
-      const missing = unsupportedState(state, group, now) ?? stillMissing(state, group, now);
+      const reason = run.reason ?? firstFailingCheckText(run.resources);
+      const missing = unsupportedState(state, group, reason) ?? stillMissing(state, group, now);
       if (missing !== undefined) return missing;
       if (isIncomplete(state, group, now)) return { state: 'starting' };
-      const reason = run.reason ?? firstFailingCheckText(run.resources);
       const cause = run.reason === undefined ? 'check-failing' : 'owner-reported';
       const shown = reason === undefined ? { state: run.state } : shownAs(run.state, cause, reason);
       return unmetNeedsState(state, group, now) ?? shown;
@@ -393,13 +394,17 @@ function unmetNeedsState(state: ClusterState, group: GroupRecord, now: number): 
   return shownAs(isDegraded ? 'degraded' : 'running', 'need-unmet', ...phrases);
 }
 
-/** The state of a group whose owner's agent is too old for a part of it, while no other node can take it. */
-function unsupportedState(state: ClusterState, group: GroupRecord, now: number): Shown | undefined {
+/** The state of a group whose owner's agent is too old for a part of it. It is not served without a critical resource. */
+function unsupportedState(state: ClusterState, group: GroupRecord, ownersReason?: string): Shown | undefined {
   const node = group.lease?.owner ?? '';
   const violation = capabilityViolation(state, group.name, node);
   if (violation === undefined) return undefined;
-  const shown = isIncomplete(state, group, now) ? 'waiting' : 'degraded';
-  return shownAs(shown, 'owner-too-old', quote(`${node} `, violation, { group: group.name, node }));
+  const { abilities = [] } = state.durable.nodes[node] ?? {};
+  const { resources = [] } = state.durable.config?.groups[group.name] ?? {};
+  const isDown = resources.some((one) => isNeeded(one.policy) && !knowsType(abilities, one));
+  const refusal = quote(`${node} `, violation, { group: group.name, node });
+  const rest = ownersReason === undefined ? '' : `; ${ownersReason}`;
+  return shownAs(isDown ? 'waiting' : 'degraded', 'owner-too-old', refusal, `, or move the group${rest}`);
 }
 
 /** Why the owner does not run the whole group yet: another lease covers the rest. */
