@@ -117,7 +117,8 @@ function unservedGroup(notice: Notice, { groups, nodes }: Pick<Status, 'groups' 
   // The group may still run on an owner that is cut off, which has its own alert.
   if (service === 'unheard' && !needsOperator) return waitOn(notice, now);
   const lastedMs = now - Date.parse(notice.at);
-  const isRecovering = service === 'changing' || successor(group) !== undefined || areCandidatesUnknown(group);
+  const mayFailOver = successor(group) !== undefined || areCandidatesUnknown(group);
+  const isRecovering = service === 'changing' || (mayFailOver && group.reasonCode !== 'owner-too-old');
   const withinMs = service === 'changing' ? STARTED_WITHIN_MS : TAKEN_WITHIN_MS;
   if (isRecovering && lastedMs < withinMs)
     return { kind: 'wait', forMs: Math.min(RECHECK_MIN_MS, withinMs - lastedMs) };

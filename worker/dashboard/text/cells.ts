@@ -42,7 +42,8 @@ function ownerCell({ status }: View, group: Group): Cell {
   if (group.state === 'starting' || group.state === 'stopping' || group.state === 'moving')
     return { style: 'changes', word: group.state, detail };
   if (status.nodes[group.owner ?? '']?.state === 'lost') return { style: 'changes', word: 'unknown', detail };
-  if (isDown(group)) return { style: 'cannot', word: 'failed here', isAlarm: true };
+  const word = group.reasonCode === 'owner-too-old' ? 'agent too old' : 'failed here';
+  if (isDown(group)) return { style: 'cannot', word, isAlarm: true };
   return { style: 'has', word: group.state === 'degraded' ? 'runs in part' : 'runs here', detail };
 }
 

@@ -149,7 +149,7 @@ const SOON_MS = 30_000;
 /** The node that is about to start an unserved group, so that no operator has to act yet. */
 export function startsSoonOn(group: Group, { at, nodes }: Status): string | undefined {
   if (isFailoverSuspended(group, nodes) || group.halted !== undefined || group.down !== undefined) return undefined;
-  if (group.reasonCode === 'awaits-fencing') return undefined;
+  if (group.reasonCode === 'awaits-fencing' || group.reasonCode === 'owner-too-old') return undefined;
   if (Date.parse(at) - Date.parse(group.unservedSince ?? group.since) > SOON_MS) return undefined;
   const inTime = group.candidates.find(
     ({ node, reasons }) =>

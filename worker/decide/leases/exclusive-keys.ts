@@ -4,7 +4,12 @@
  * covers it. A resource that changes groups on one node keeps running, if the agent can transfer it.
  */
 import type { GroupConfig } from '../../../schemas/document/config.ts';
-import { type ExclusiveKeys, exclusiveKeysIn, type ResourceDeclaration } from '../../../schemas/resources/index.ts';
+import {
+  type ExclusiveKeys,
+  exclusiveKeysIn,
+  isNeeded,
+  type ResourceDeclaration,
+} from '../../../schemas/resources/index.ts';
 import { knowsType, TRANSFERS_RESOURCES } from '../../../schemas/wire/capabilities.ts';
 import type { GroupReport, Report } from '../../../schemas/wire/report.ts';
 import { nodeRevision } from '../../../schemas/wire/revisions.ts';
@@ -248,14 +253,19 @@ export function updateCoveredKeys(before: ClusterState, now: number): Outcome {
   return { state: after, effects: [] };
 }
 
-/** True if the owner's last report lacks new resources. False for an unmanaged group, whose owner starts nothing. */
+/**
+ * True if the owner's last report lacks new resources, or its agent is too old for a critical one. False for an
+ * unmanaged group, whose owner starts nothing.
+ */
 export function isIncomplete(state: ClusterState, group: GroupRecord, now: number): boolean {
   const listed = group.run?.resources ?? [];
   const declared = state.durable.config?.groups[group.name]?.resources ?? [];
   const { abilities = [] } = state.durable.nodes[group.lease?.owner ?? ''] ?? {};
-  const isListed = (resource: ResourceDeclaration) =>
-    listed.length === 0 ? knowsType(abilities, resource) : listed.some(({ id }) => id === resource.id);
-  if (declared.every(isListed)) return false;
+  const isMissing = (resource: ResourceDeclaration) =>
+    knowsType(abilities, resource)
+      ? listed.length > 0 && !listed.some(({ id }) => id === resource.id)
+      : isNeeded(resource.policy);
+  if (!declared.some(isMissing)) return false;
   return unmanagedReason(state, group, now) === undefined;
 }
 

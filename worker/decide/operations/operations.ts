@@ -140,6 +140,8 @@ function leasedProgress(state: ClusterState, group: GroupRecord, operation: Oper
       return running(silence ?? restartingText(group, owner));
     if (isServed(group.shown)) return succeeded(runs);
     if (group.shown === 'failed') return failed(failedText(state, group, now));
+    const shown = groupState(state, group, now);
+    if (shown.reasonCode === 'owner-too-old') return failed(shown.reason);
     return running(owner === undefined ? takerText(state, group, now) : (silence ?? startingText(group, owner)));
   }
   if (owner === node) {

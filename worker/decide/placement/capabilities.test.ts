@@ -43,7 +43,10 @@ for (const { change, resources, shown, planned } of CASES)
     cluster.renew('alice', 1, { groups: [run] });
     const { state, reasonCode, reason = '' } = statusOf(cluster.state, cluster.now).groups.db ?? {};
     deepEqual([state, reasonCode], [shown, 'owner-too-old']);
-    match(reason, new RegExp(`^${REFUSAL}, or move the group; slow$`));
-    equal(isUpAnyway(cluster.state, 'db', cluster.now), resources.length === running.length);
+    match(reason, new RegExp(`^${REFUSAL}, or move the group to a newer agent; slow$`));
+    equal(isUpAnyway(cluster.state, 'db', cluster.now), shown === 'degraded');
     equal(releaseOrder(cluster.state, cluster.group(), cluster.now), undefined);
+
+    cluster.handle({ type: 'group-start', group: 'db', operation: 'op-1' });
+    equal(cluster.state.durable.operations['op-1'], undefined, 'a start does not wait for the upgrade');
   });

@@ -11,8 +11,7 @@ import type { Candidate, Reason } from '../../../schemas/api/decisions.ts';
 import { MAX_LEASE_MS } from '../../../schemas/lease-timing.ts';
 import { NEEDS_STEADY_MS } from '../../../schemas/limits.ts';
 import { because, namesText, stateText } from '../../../schemas/phrases.ts';
-import { isNeeded } from '../../../schemas/resources/index.ts';
-import { knowsType, RELEASES_ON_REQUEST } from '../../../schemas/wire/capabilities.ts';
+import { RELEASES_ON_REQUEST } from '../../../schemas/wire/capabilities.ts';
 import { type CoveredKey, coveredElsewhere, isIncomplete, withheld } from '../leases/exclusive-keys.ts';
 import { missingSinceRestore, staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, freeAtOnce, isRestarting, remainingMs, timingOf } from '../leases/lease.ts';
@@ -345,7 +344,7 @@ function ownedGroupState(state: ClusterState, group: GroupRecord, now: number): 
     case 'running':
     case 'degraded': {
       const reason = run.reason ?? firstFailingCheckText(run.resources);
-      const missing = unsupportedState(state, group, reason) ?? stillMissing(state, group, now);
+      const missing = stillMissing(state, group, now) ?? unsupportedState(state, group, now, reason);
       if (missing !== undefined) return missing;
       if (isIncomplete(state, group, now)) return { state: 'starting' };
       const cause = run.reason === undefined ? 'check-failing' : 'owner-reported';
@@ -394,17 +393,14 @@ function unmetNeedsState(state: ClusterState, group: GroupRecord, now: number): 
   return shownAs(isDegraded ? 'degraded' : 'running', 'need-unmet', ...phrases);
 }
 
-/** The state of a group whose owner's agent is too old for a part of it. It is not served without a critical resource. */
-function unsupportedState(state: ClusterState, group: GroupRecord, ownersReason?: string): Shown | undefined {
+/** The state of a group whose owner's agent is too old for a part of it. */
+function unsupportedState(state: ClusterState, group: GroupRecord, now: number, reported?: string): Shown | undefined {
   const node = group.lease?.owner ?? '';
   const violation = capabilityViolation(state, group.name, node);
   if (violation === undefined) return undefined;
-  const { abilities = [] } = state.durable.nodes[node] ?? {};
-  const { resources = [] } = state.durable.config?.groups[group.name] ?? {};
-  const isDown = resources.some((one) => isNeeded(one.policy) && !knowsType(abilities, one));
   const refusal = quote(`${node} `, violation, { group: group.name, node });
-  const rest = ownersReason === undefined ? '' : `; ${ownersReason}`;
-  return shownAs(isDown ? 'waiting' : 'degraded', 'owner-too-old', refusal, `, or move the group${rest}`);
+  const rest = `, or move the group to a newer agent${reported === undefined ? '' : `; ${reported}`}`;
+  return shownAs(isIncomplete(state, group, now) ? 'waiting' : 'degraded', 'owner-too-old', refusal, rest);
 }
 
 /** Why the owner does not run the whole group yet: another lease covers the rest. */
