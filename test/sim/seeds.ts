@@ -394,4 +394,10 @@ export const FAILED: readonly FailedSeed[] = [
     ],
   },
   { bug: 'an older owner ran a part of its group without a reason in status', seed: 88_000_666, workloads: true },
+  {
+    bug: 'the simulated Docker did not answer a stop if the container was started again',
+    seed: 94_000_065,
+    power: true,
+    workloads: true,
+  },
 ];

@@ -108,11 +108,14 @@ export class ContainerWorkload implements Workload {
   protected async sendStop({ id }: Instance, graceMs: number | undefined, signal: AbortSignal): Promise<void> {
     const { runtime } = this;
     const find = () => this.definitions.find((one) => one.id === id && one.state !== 'stopped');
+    let starts: number | undefined;
     await runtime.daemon.call('stop', signal, () => {
       const found = find();
+      starts = found?.starts;
       if (found !== undefined) runtime.stop(found, graceMs ?? KILL_MS);
     });
-    await runtime.daemon.until(signal, () => find() === undefined);
+    // Docker answers at the exit, even if the container is started again at once
+    await runtime.daemon.until(signal, () => starts === undefined || find()?.starts !== starts);
   }
 }
 
