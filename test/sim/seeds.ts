@@ -400,4 +400,9 @@ export const FAILED: readonly FailedSeed[] = [
     power: true,
     workloads: true,
   },
+  {
+    bug: 'a restart emptied the last replica, whose probe had failed since it was empty',
+    seed: 96_000_100,
+    database: true,
+  },
 ];

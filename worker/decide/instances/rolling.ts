@@ -3,12 +3,13 @@ import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { unmanagedReason } from '../leases/maintenance.ts';
-import { isRunning } from '../leases/role-presence.ts';
+import { isReporting, isRunning } from '../leases/role-presence.ts';
 import { type Database, isDatabase, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
 import { nodesOf } from '../model/records.ts';
+import type { DatabaseReplica } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { promotionViolation } from './eligibility.ts';
-import { compareReplicas } from './replicas.ts';
+import { compareReplicas, mayHaveCaughtUp } from './replicas.ts';
 
 /** @returns the group that has to leave this node first, because a restart in place would empty its primary. */
 export function promoterInMemory(
@@ -66,7 +67,21 @@ function mayHaveLastReplica(state: ClusterState, database: Database, node: strin
   if (role === 'stopped' || probe === undefined) return false;
   // after a restore nothing is known of it until a probe succeeds
   if (probe.persistence === undefined) return isRedis(state, database);
-  return (probe.copy?.is ?? 'empty') !== 'empty' && isOnlyInMemory(roles, node);
+  return replicaAtRisk(state, database, node, now)?.is !== 'empty' && isOnlyInMemory(roles, node);
+}
+
+/** The data that a stop could lose; undefined if it is unknown. An instance that was empty may have replicated since. */
+function replicaAtRisk(
+  state: ClusterState,
+  database: Database,
+  node: string,
+  now: number,
+): DatabaseReplica | undefined {
+  const member = database.roles.members[node];
+  const { copy = { is: 'empty' }, error } = member?.probe ?? {};
+  if (copy.is !== 'empty') return copy;
+  const isOutdated = !isReporting(state, database, node, now) && mayHaveCaughtUp(database.roles, member);
+  return error !== undefined || isOutdated ? undefined : copy;
 }
 
 function isRedis({ durable }: ClusterState, { name }: Database): boolean {
@@ -85,7 +100,7 @@ export function lastReplicaAmong(
     Object.keys(members).filter((node) => !leaving.includes(node) && isRunning(state, database, node, now));
   const hasAllOf = (node: string, other: string) => {
     const { probe } = members[other] ?? {};
-    return probe === undefined || compareReplicas(probe.copy, members[node]?.probe?.copy) === 'newest';
+    return probe === undefined || compareReplicas(probe.copy, replicaAtRisk(state, database, node, now)) === 'newest';
   };
   return leaving.find(
     (node) => mayHaveLastReplica(state, database, node, now) && !staying().some((other) => hasAllOf(node, other)),
