@@ -19,7 +19,7 @@ import { supports } from '../model/records.ts';
 import type { DatabaseReplica, Member, Promotion } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { instanceOn } from './instances.ts';
-import { compareReplicas, mayHaveCaughtUp, positionIn, withoutPosition } from './replicas.ts';
+import { compareReplicas, isUnreadable, mayHaveCaughtUp, positionIn, withoutPosition } from './replicas.ts';
 
 export type PromotionViolation =
   /** `heldFor`: the instance has not started, because these nodes may still follow it. */
@@ -144,8 +144,7 @@ function isStarting({ state, database, now }: Candidate, node: string): boolean 
 function replicaOn({ state, database, now }: Candidate, node: string): DatabaseReplica | undefined {
   const { members, promotion, poll = 0 } = database.roles;
   const { probe, role } = members[node] ?? {};
-  const isUnreadable = role !== 'stopped' && (probe?.error ?? probe?.condition) !== undefined;
-  if (probe?.polled === poll && !isUnreadable) return probe.copy;
+  if (probe?.polled === poll && (role === 'stopped' || !isUnreadable(probe))) return probe.copy;
   // it may have replicated since
   if (probe?.copy?.is === 'empty' && !isReporting(state, database, node, now)) return undefined;
   if (mayHaveCaughtUp(database.roles, members[node])) return { is: 'unknown', promotion: promotion?.count ?? 0 };
@@ -154,10 +153,8 @@ function replicaOn({ state, database, now }: Candidate, node: string): DatabaseR
 
 /** The data that the candidate is certain to have. A server that cannot be probed may have lost recorded data. */
 function ownReplica(candidate: Candidate): DatabaseReplica | undefined {
-  const { error, condition, persistence } = candidate.database.roles.members[candidate.node]?.probe ?? {};
-  return (error ?? condition) === undefined || persistence === 'crash'
-    ? replicaOn(candidate, candidate.node)
-    : undefined;
+  const { probe } = candidate.database.roles.members[candidate.node] ?? {};
+  return !isUnreadable(probe) || probe?.persistence === 'crash' ? replicaOn(candidate, candidate.node) : undefined;
 }
 
 /** True if the instance was current when the primary was last healthy, and still has that data. */

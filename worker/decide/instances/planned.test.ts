@@ -4,13 +4,13 @@ import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
 import { roleChangeBlocker } from '../documents/role-changes.ts';
 import { declaredKeys } from '../leases/exclusive-keys.ts';
-import { isDatabase, withMember } from '../model/databases.ts';
+import { isDatabase } from '../model/databases.ts';
 import type { CoordinatorEvent } from '../model/events.ts';
 import { withDurable } from '../model/records.ts';
 import { successorProblem } from '../reconcile/handover.ts';
 import { ClusterWithDatabase, type DatabaseOptions, databaseDocument } from '../testing/database.ts';
 import { FAILOVER_SECONDS } from '../testing/failover.ts';
-import { awaitsSuccessor, lastReplicaAmong } from './rolling.ts';
+import { awaitsSuccessor } from './rolling.ts';
 
 /** Both standbys replicate, three seconds behind the primary. */
 function lagging(options: DatabaseOptions = {}): ClusterWithDatabase {
@@ -255,19 +255,6 @@ for (const isLost of [false, true])
     match(blocker(), /^keep bob in `on`.*only in the memory of bob; `holdfast group stop db`/);
     cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
     equal(blocker(), undefined);
-  });
-
-for (const error of [undefined, 'too many connections'])
-  test(`an instance in memory that was empty ${error ? 'is spared while its probe fails' : 'may be stopped'}`, () => {
-    const cluster = new ClusterWithDatabase({ persistence: 'none', db: { failover: 'manual' } });
-    cluster.crash('alice');
-    cluster.runSeconds(15);
-    const known = cluster.group('pg');
-    ok(isDatabase(known));
-    const probe = { copy: { is: 'empty' }, persistence: 'none', error } as const;
-    const database = { ...known, roles: withMember(known.roles, 'bob', { probe }) };
-    equal(awaitsSuccessor(cluster.state, database, 'bob', cluster.now), error !== undefined);
-    equal(lastReplicaAmong(cluster.state, database, ['bob'], cluster.now), error && 'bob');
   });
 
 test('a handover outlasts a restart of the coordinator', () => {

@@ -4,7 +4,7 @@ import type { RoleReport } from '../../../schemas/wire/roles.ts';
 import { primaryOf, withMember } from '../model/databases.ts';
 import { isEqual } from '../model/records.ts';
 import type { DatabaseReplica, Member, MemberProbe, Promotion, Roles } from '../model/role-state.ts';
-import { knownReplica, mayHaveCaughtUp, replicaFromSample, withoutPosition } from './replicas.ts';
+import { isUnreadable, knownReplica, mayHaveCaughtUp, replicaFromSample, withoutPosition } from './replicas.ts';
 
 /** One instance's report, and what else is known of its node. */
 export interface Reported {
@@ -54,7 +54,9 @@ function mayFollowAfter(roles: Roles, { report, known }: Reported): Member['mayF
   const hasView = versionSeen(roles, report.replication) >= (roles.members[primary ?? '']?.since ?? 0);
   if (primary !== undefined && hasView && link === 'up' && timeline === roles.promotion?.timeline) return [primary];
   const isDetached = roles.promotion === undefined ? link === 'down' : report.detached === roles.poll;
-  if (primary === undefined) return isDetached ? [] : known?.mayFollow;
+  // until a probe reads the replica, only its sources show what it may have received
+  const isRecorded = report.role === 'stopped' || !isUnreadable(report.replication);
+  if (primary === undefined) return isDetached && isRecorded ? [] : known?.mayFollow;
   return known?.mayFollow && [...new Set([...known.mayFollow, primary])];
 }
 

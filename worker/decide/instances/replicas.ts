@@ -2,7 +2,7 @@
 
 import { definedFields } from '../../../schemas/resources/kind.ts';
 import type { Sample } from '../../../schemas/wire/replication.ts';
-import type { DatabaseReplica, Member, Origin, Promotion, Roles } from '../model/role-state.ts';
+import type { DatabaseReplica, Member, MemberProbe, Origin, Promotion, Roles } from '../model/role-state.ts';
 
 /** Places the sample of an instance that is not the primary in the history of the database. */
 export function replicaFromSample(
@@ -42,6 +42,11 @@ export function replicaFromSample(
 
 export function knownReplica(promotion: number, timeline: string | undefined, position?: number): DatabaseReplica {
   return { is: 'known', promotion, ...definedFields({ timeline, position }) };
+}
+
+/** True if the last probe could not read the replica, so the record of it is from an earlier probe. */
+export function isUnreadable(probe: Pick<MemberProbe, 'error' | 'condition'> | undefined): boolean {
+  return (probe?.error ?? probe?.condition) !== undefined;
 }
 
 /** For a replica that may have changed since it was probed. */

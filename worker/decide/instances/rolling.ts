@@ -2,6 +2,7 @@
 import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { currentOwner } from '../leases/lease.ts';
+import { isSilent } from '../leases/liveness.ts';
 import { unmanagedReason } from '../leases/maintenance.ts';
 import { isReporting, isRunning } from '../leases/role-presence.ts';
 import { type Database, isDatabase, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
@@ -9,7 +10,12 @@ import { nodesOf } from '../model/records.ts';
 import type { DatabaseReplica } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { promotionViolation } from './eligibility.ts';
-import { compareReplicas, mayHaveCaughtUp } from './replicas.ts';
+import { compareReplicas, isUnreadable, mayHaveCaughtUp } from './replicas.ts';
+
+/** False if a rollout must not stop the group's instance on this node yet, because it is a database that needs it. */
+export function mayRestart(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
+  return !awaitsSuccessor(state, group, node, now) && promoterInMemory(state, group, node, now) === undefined;
+}
 
 /** @returns the group that has to leave this node first, because a restart in place would empty its primary. */
 export function promoterInMemory(
@@ -70,7 +76,7 @@ function mayHaveLastReplica(state: ClusterState, database: Database, node: strin
   return replicaAtRisk(state, database, node, now)?.is !== 'empty' && isOnlyInMemory(roles, node);
 }
 
-/** The data that a stop could lose; undefined if it is unknown. An instance that was empty may have replicated since. */
+/** The data that a stop could lose; undefined if the instance may have replicated since it was last read. */
 function replicaAtRisk(
   state: ClusterState,
   database: Database,
@@ -78,10 +84,8 @@ function replicaAtRisk(
   now: number,
 ): DatabaseReplica | undefined {
   const member = database.roles.members[node];
-  const { copy = { is: 'empty' }, error } = member?.probe ?? {};
-  if (copy.is !== 'empty') return copy;
   const isOutdated = !isReporting(state, database, node, now) && mayHaveCaughtUp(database.roles, member);
-  return error !== undefined || isOutdated ? undefined : copy;
+  return isOutdated || isUnreadable(member?.probe) ? undefined : (member?.probe?.copy ?? { is: 'empty' });
 }
 
 function isRedis({ durable }: ClusterState, { name }: Database): boolean {
@@ -100,7 +104,8 @@ export function lastReplicaAmong(
     Object.keys(members).filter((node) => !leaving.includes(node) && isRunning(state, database, node, now));
   const hasAllOf = (node: string, other: string) => {
     const { probe } = members[other] ?? {};
-    return probe === undefined || compareReplicas(probe.copy, replicaAtRisk(state, database, node, now)) === 'newest';
+    if (isUnreadable(probe) || isSilent(state, other, now)) return false;
+    return compareReplicas(probe?.copy, replicaAtRisk(state, database, node, now)) === 'newest';
   };
   return leaving.find(
     (node) => mayHaveLastReplica(state, database, node, now) && !staying().some((other) => hasAllOf(node, other)),

@@ -51,7 +51,7 @@ export function strandedByMove(
 /** True if the group is served, or its owner runs a part of it. */
 function isRunning(state: ClusterState, group: GroupRecord, now: number): boolean {
   const { shown, run, lease } = group;
-  if (isServed(shown)) return true;
+  if (shown !== 'waiting') return isServed(shown);
   return currentOwner(state, group, now) !== undefined && run?.epoch === lease?.epoch && isServed(run?.state);
 }
 

@@ -203,10 +203,9 @@ export function successorProblem(
   if (hasLastReplica(state, instances, node, now)) {
     const { persistence, error } = members[node]?.probe ?? {};
     const discardHint = `\`holdfast group stop ${instances.name}\` gives it up`;
-    if (persistence === undefined)
-      return error === undefined
-        ? undefined
-        : `its probe fails (${error}), so its data may be only in memory, and there is no primary; ${discardHint}`;
+    if (error !== undefined)
+      return `its probe fails (${error}), so its data may be only in memory, and there is no primary; ${discardHint}`;
+    if (persistence === undefined) return undefined;
     if (promoterOf(state, instances.name)?.desired !== 'started')
       return `its data is only in memory, and there is no primary; ${discardHint}`;
   }

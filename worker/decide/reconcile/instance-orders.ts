@@ -4,6 +4,7 @@ import { RESTARTS } from '../../../schemas/wire/capabilities.ts';
 import type { EverywhereOrder } from '../../../schemas/wire/reply.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { canRunEverywhere, instanceOn, isHealthyOn, runsEverywhere } from '../instances/instances.ts';
+import { mayRestart } from '../instances/rolling.ts';
 import { revisionFor } from '../leases/exclusive-keys.ts';
 import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
@@ -35,7 +36,9 @@ export function ordersFor(state: ClusterState, node: string, now: number): Every
         order === 'run' &&
         !mayBeOld &&
         hasActiveSlot(state, group, node) &&
-        !hasAppliedChanges(state, group, node, now),
+        !hasAppliedChanges(state, group, node, now) &&
+        // the primary may have changed since the slot was activated
+        mayRestart(state, group, node, now),
       ...(restart === undefined || !supportsRestarts ? {} : { restart }),
       cleanups,
     };

@@ -7,7 +7,7 @@
  */
 import { CHANGE_STEADY_MS } from '../../../schemas/limits.ts';
 import { canRunEverywhere, instanceOn, isHealthyOn, runsEverywhere } from '../instances/instances.ts';
-import { awaitsSuccessor, promoterInMemory } from '../instances/rolling.ts';
+import { mayRestart } from '../instances/rolling.ts';
 import { revisionFor } from '../leases/exclusive-keys.ts';
 import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
@@ -43,8 +43,7 @@ export function activateRolloutSlot(state: ClusterState, group: GroupRecord, now
     return group;
   // groups that run `with` this one have their release order by now
   if (hasLeavingFollower(state, group, node, now) || orderFor(state, group, node, now) !== 'run') return group;
-  if (!mayChange(state, group, node, now) || awaitsSuccessor(state, group, node, now)) return group;
-  if (promoterInMemory(state, group, node, now) !== undefined) return group;
+  if (!mayChange(state, group, node, now) || !mayRestart(state, group, node, now)) return group;
   const begun = { revision: state.durable.revision, restarts: group.restart?.count ?? 0 };
   return { ...group, everywhere: { ...everywhere, turn: { ...turn, begun } } };
 }

@@ -54,6 +54,8 @@ interface Server {
   crashed?: ReplicationReport['condition'];
   /** Its probe fails for this reason, while its monitor succeeds. */
   error?: string | undefined;
+  /** It detaches although its probe fails, as with a `replicationScript`. */
+  detachesUnprobed?: true;
   /** It starts from an append-only file, which does not record its timeline. */
   isJournaled?: true;
   /** It starts from a snapshot of Redis 6, which does not record it either. */
@@ -396,7 +398,10 @@ export class ClusterWithDatabase extends ClusterWithOperations {
       ...(role === 'promoted' && view && { monitored: view.life }),
     };
     if (!this.#probes(node)) return report;
-    const isDetached = view?.replication?.detach === true && role !== 'promoted' && server.error === undefined;
+    const isDetached =
+      view?.replication?.detach === true &&
+      role !== 'promoted' &&
+      (server.error === undefined || server.detachesUnprobed === true);
     return {
       ...report,
       run,

@@ -1,0 +1,98 @@
+/** An outdated record of a replica must not let Holdfast stop or overwrite the last copy of data in memory. */
+import { deepEqual, equal, match } from 'node:assert/strict';
+import { test } from 'node:test';
+import { roleChangeBlocker } from '../documents/role-changes.ts';
+import { ClusterWithDatabase, type DatabaseOptions, databaseDocument } from '../testing/database.ts';
+
+const RESTART = { type: 'group-restart', group: 'pg', operation: 'op' } as const;
+
+const inMemory = (options: DatabaseOptions = {}) => new ClusterWithDatabase({ persistence: 'none', ...options });
+
+function refusesToDrainBob(cluster: ClusterWithDatabase): void {
+  const { position } = cluster.server('bob').data;
+  cluster.handle({ type: 'node-standby', node: 'bob', operation: 'drain' });
+  match(cluster.finish('drain'), /^failed: .*only in the memory of bob/);
+  equal(cluster.server('bob').data.position, position);
+}
+
+/** Bob is recorded as empty, and has replicated since his probe began to fail. Carol is empty. */
+function replicatedUnprobed(): ClusterWithDatabase {
+  const cluster = inMemory({ links: { bob: 'down', carol: 'down' } });
+  cluster.server('bob').error = 'timeout';
+  cluster.runSeconds(1);
+  Object.assign(cluster.server('bob'), { link: 'up', detachesUnprobed: true });
+  cluster.runSeconds(10);
+  return cluster;
+}
+
+test('an empty former primary is not promoted over a standby that was empty before its probe failed', () => {
+  const cluster = replicatedUnprobed();
+  cluster.crashAndReboot('alice');
+  cluster.runSeconds(90);
+  deepEqual(cluster.history, ['alice', 0]);
+  match(cluster.summary(), /^failed: .*bob/);
+});
+
+test('a restart and a drain spare a standby that was empty before its probe failed', () => {
+  const cluster = replicatedUnprobed();
+  cluster.crash('alice');
+  cluster.runSeconds(20);
+  cluster.handle(RESTART);
+  match(cluster.finish(), /^failed: its probe fails \(timeout\).*`holdfast group stop pg` gives it up/);
+  refusesToDrainBob(cluster);
+});
+
+for (const isCutOff of [false, true])
+  test(`a document cannot drop a standby that ${isCutOff ? 'was cut off' : 'had no probe'} during the last promotion`, () => {
+    const cluster = inMemory();
+    if (isCutOff) cluster.cutOff('bob');
+    else cluster.server('bob').error = 'timeout';
+    cluster.runSeconds(20);
+    cluster.move('carol');
+    cluster.finish();
+    cluster.server('bob').follows = 'carol';
+    cluster.runSeconds(5);
+    cluster.server('alice').link = 'down';
+    cluster.runSeconds(30);
+    cluster.crash('carol');
+    cluster.runSeconds(20);
+    const on = ['alice', 'carol'];
+    match(roleChangeBlocker(cluster.state, databaseDocument({ on }, { on }), cluster.now), /^keep bob in `on`/);
+  });
+
+const DOUBTS = {
+  'fails its probe': (cluster: ClusterWithDatabase) => Object.assign(cluster.server('carol'), { error: 'timeout' }),
+  'is silent': (cluster: ClusterWithDatabase) => cluster.crash('carol'),
+  'has an older agent': () => undefined,
+};
+for (const [doubt, cause] of Object.entries(DOUBTS))
+  test(`a drain does not count on a remaining standby that ${doubt}`, () => {
+    const cluster = inMemory({ db: { failover: 'manual' }, released: doubt === 'has an older agent' ? ['carol'] : [] });
+    cluster.crashServer('alice');
+    cluster.fail('db');
+    cluster.runSeconds(20);
+    cause(cluster);
+    cluster.runSeconds(3);
+    refusesToDrainBob(cluster);
+  });
+
+test('a rollout slot that was activated before the primary failed does not restart the last copy', () => {
+  const cluster = inMemory({ links: { carol: 'down' } });
+  cluster.runSeconds(5);
+  cluster.handle(RESTART);
+  const isActive = () => {
+    const { node, begun } = cluster.group('pg').everywhere?.turn ?? {};
+    return node === 'bob' && begun !== undefined;
+  };
+  for (let round = 0; round < 200 && !isActive(); round++) cluster.round();
+  deepEqual([isActive(), cluster.server('bob').run], [true, 1]);
+  cluster.cutOff('bob');
+  cluster.crash('alice');
+  cluster.runSeconds(30);
+  cluster.cutOff('bob', false);
+  cluster.runSeconds(10);
+  deepEqual([cluster.server('bob').run, cluster.server('bob').data.position > 0], [1, true]);
+  cluster.server('carol').link = 'up';
+  cluster.until(() => cluster.server('bob').run === 2 && cluster.primary === 'carol');
+  deepEqual(cluster.history, ['alice bob carol', 0]);
+});
