@@ -29,6 +29,7 @@ export interface WorldOptions {
 }
 
 export class World {
+  readonly seed: number;
   readonly random: Random;
   readonly product: Product;
   readonly referee: Referee;
@@ -50,6 +51,7 @@ export class World {
   readonly continued = new Map<string, number>();
 
   constructor({ seed, record = false, product = PRODUCT }: WorldOptions) {
+    this.seed = seed;
     this.random = new Random(seed);
     this.product = product;
     this.#timeline = record ? [] : undefined;

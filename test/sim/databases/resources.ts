@@ -60,10 +60,18 @@ export function databaseResource(
     },
     forceStop: (signal) => cgroup.kill().then(() => stop(signal)),
   };
+  // a `replicationScript` can fail while the instance still obeys a detach
+  const hasScript = world.seed % 5 === 3;
   const answer = async <T>(ask: () => T) => {
     await process.clock.sleep(world.random.between(2, 40));
-    if (server.troubles.refusesProbes) throw new Error('too many connections');
+    if (server.troubles.refusesProbes && !hasScript) throw new Error('too many connections');
     return process.answer(ask);
+  };
+  const driver = behaviour.driver(server, answer);
+  const script: typeof driver.probe = async (...all) => {
+    const reading = await driver.probe(...all);
+    if (server.troubles.refusesProbes) throw new Error('the script has exited with code 1');
+    return reading;
   };
   const declaredAgent: OcfAgent = {
     id: declared.id,
@@ -74,7 +82,7 @@ export function databaseResource(
     ...ROLE_TIMES,
     pidFile: undefined,
     isHarmless: true,
-    driver: behaviour.driver(server, answer),
+    driver: hasScript ? { ...driver, probe: script } : driver,
     withPlannedDemote: isPgsql ? WITHOUT_LOCK : {},
   };
   return new PromotableResource(declaredAgent, context.group, promotion);
