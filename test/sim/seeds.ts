@@ -405,4 +405,10 @@ export const FAILED: readonly FailedSeed[] = [
     seed: 96_000_100,
     database: true,
   },
+  {
+    bug: 'a standby that detached while its probe failed kept an outdated record',
+    seed: 9_058,
+    database: true,
+    only: ['probe-failure', 'server-crash', 'reboot', 'broken-replication', 'restart', 'standby', 'isolation'],
+  },
 ];
