@@ -33,6 +33,27 @@ test('an empty former primary is not promoted over a standby that was empty befo
   match(cluster.summary(), /^failed: .*bob/);
 });
 
+test('nor over one that detaches before its agent reports the failure of the probe', () => {
+  const cluster = inMemory({ links: { bob: 'down', carol: 'down' } });
+  Object.assign(cluster.server('bob'), { error: 'timeout', hidesError: true, link: 'up', detachesUnprobed: true });
+  cluster.round(200);
+  cluster.crashServer('alice');
+  cluster.fail('db');
+  const hasDetached = () => cluster.group('pg').roles?.members.bob?.detached !== undefined;
+  for (let round = 0; round < 100 && !hasDetached(); round++) cluster.round(200);
+  equal(hasDetached(), true);
+  cluster.server('bob').hidesError = false;
+  cluster.runSeconds(90);
+  deepEqual(cluster.history, ['alice', 0]);
+});
+
+test('a drain does not count on a silent primary', () => {
+  const cluster = inMemory({ db: { failover: 'manual' }, links: { carol: 'down' } });
+  cluster.crash('alice');
+  cluster.runSeconds(3);
+  refusesToDrainBob(cluster);
+});
+
 test('a restart and a drain spare a standby that was empty before its probe failed', () => {
   const cluster = replicatedUnprobed();
   cluster.crash('alice');
@@ -92,6 +113,8 @@ test('a rollout slot that was activated before the primary failed does not resta
   cluster.cutOff('bob', false);
   cluster.runSeconds(10);
   deepEqual([cluster.server('bob').run, cluster.server('bob').data.position > 0], [1, true]);
+  // only her own restart repairs carol's replication
+  cluster.until(() => cluster.server('carol').run === 2);
   cluster.server('carol').link = 'up';
   cluster.until(() => cluster.server('bob').run === 2 && cluster.primary === 'carol');
   deepEqual(cluster.history, ['alice bob carol', 0]);

@@ -55,7 +55,9 @@ function mayFollowAfter(roles: Roles, { report, known }: Reported): Member['mayF
   if (primary !== undefined && hasView && link === 'up' && timeline === roles.promotion?.timeline) return [primary];
   const isDetached = roles.promotion === undefined ? link === 'down' : report.detached === roles.poll;
   // until a probe reads the replica, only its sources show what it may have received
-  const isRecorded = report.role === 'stopped' || !isUnreadable(report.replication);
+  const { role, replication } = report;
+  const isRead = replication?.sample !== undefined && !isUnreadable(replication);
+  const isRecorded = role === 'stopped' || replication === undefined || isRead;
   if (primary === undefined) return isDetached && isRecorded ? [] : known?.mayFollow;
   return known?.mayFollow && [...new Set([...known.mayFollow, primary])];
 }

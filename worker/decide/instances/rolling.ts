@@ -68,7 +68,10 @@ export function hasLastReplica(state: ClusterState, database: Database, node: st
 function mayHaveLastReplica(state: ClusterState, database: Database, node: string, now: number): boolean {
   const { roles } = database;
   const primary = primaryOf(roles);
-  if (primary !== undefined && isRunning(state, database, primary, now)) return false;
+  // a silent primary may have lost power
+  const isPresent = (one: string) =>
+    isRunning(state, database, one, now) && (one === node || !isSilent(state, one, now));
+  if (primary !== undefined && isPresent(primary)) return false;
   const { role, probe } = roles.members[node] ?? {};
   if (role === 'stopped' || probe === undefined) return false;
   // after a restore nothing is known of it until a probe succeeds

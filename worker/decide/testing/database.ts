@@ -56,6 +56,8 @@ interface Server {
   error?: string | undefined;
   /** It detaches although its probe fails, as with a `replicationScript`. */
   detachesUnprobed?: true;
+  /** Its probe has only just begun to fail, so its agent reports neither a sample nor the error. */
+  hidesError?: boolean;
   /** It starts from an append-only file, which does not record its timeline. */
   isJournaled?: true;
   /** It starts from a snapshot of Redis 6, which does not record it either. */
@@ -431,7 +433,7 @@ export class ClusterWithDatabase extends ClusterWithOperations {
     const { mark } = server;
     return {
       agoMs: 0,
-      ...(server.error === undefined ? isReadable && { sample } : { error: server.error }),
+      ...(server.error === undefined ? isReadable && { sample } : !server.hidesError && { error: server.error }),
       ...(crashed && { condition: crashed }),
       ...(downSince !== undefined && { downMs: this.now - downSince }),
       ...(healthy && {
