@@ -168,6 +168,17 @@ test('an old failure that was repaired in place does not mark the start of a new
   }
 });
 
+test('a full log of short incidents of one group is migrated within the platform’s time limit', async () => {
+  const log = Array.from({ length: MAX_STORED_EVENTS }, (_, n) => ({
+    seq: n + 1,
+    kind: n % 2 === 0 ? ('group.failed' as const) : ('group.running' as const),
+    group: 'flaps',
+  }));
+  await clusterWith('flapping', log, APART_MS);
+  const { body } = await coordinator.admin('GET', '/v1/clusters/flapping/incidents');
+  deepEqual(body.incidents.map(shown), byReadingAll(log, APART_MS).slice(0, MAX_INCIDENTS_LISTED));
+});
+
 test('a page is read by indices, however long the log', async () => {
   await coordinator.createCluster('plan');
   for (const [query, plans] of [

@@ -43,9 +43,10 @@ export function trackIncidents(sql: Sql, event: Logged, lastServedAt?: number): 
   // an owner may report a lost lease late, when another node has already served the group
   const isDown = lastServedAt !== undefined && lastServedAt <= at && UNSERVED.includes(kind);
   if (OPENING.includes(kind) || isForcedTakeover(sql, event) || isDown) {
+    // a group has at most one open incident
+    if (select(sql, 'SELECT 1 FROM incident WHERE service_group = ? AND closing IS NULL', group).length > 0) return;
     const sign = firstSign(sql, { seq, at, group });
     const begun = Math.min(sign ?? at, lastServedAt ?? at);
-    // a group has at most one open incident
     const row = { opening: seq, service_group: group, sign_at: begun === at ? sign : begun };
     insert(sql, 'incident', row, 'ON CONFLICT DO NOTHING');
   } else if (CLOSING.includes(kind)) {
@@ -87,19 +88,20 @@ function keptRunning(sql: Sql, { kind, epoch }: Logged, group: string): boolean 
 
 /** When a resource first failed within INCIDENT_SIGN_MS before this event without recovering since; null: none did. */
 function firstSign(sql: Sql, { seq, at, group }: { seq: number; at: number; group: string }): number | null {
-  const events = select<{ at: number; kind: string }>(
+  // `at` has no index, so the last all-clear bounds the search
+  const [first] = select<{ at: number }>(
     sql,
-    'SELECT at, kind FROM event WHERE service_group = ? AND seq < ? AND at >= ? ORDER BY seq DESC',
+    `SELECT at FROM event WHERE service_group = ?1 AND seq < ?2 AND at >= ?3 AND kind = ?4 AND seq > COALESCE(
+       (SELECT seq FROM event WHERE service_group = ?1 AND seq < ?2 AND kind IN (SELECT value FROM json_each(?5))
+        ORDER BY seq DESC LIMIT 1), 0)
+     ORDER BY seq LIMIT 1`,
     group,
     seq,
     at - INCIDENT_SIGN_MS,
+    SIGN,
+    JSON.stringify(ALL_CLEAR),
   );
-  let first: number | null = null;
-  for (const event of events) {
-    if (ALL_CLEAR.includes(event.kind)) break;
-    if (event.kind === SIGN) first = event.at;
-  }
-  return first;
+  return first?.at ?? null;
 }
 
 /** Rebuilds all incidents from the whole log. Call it in a transaction. */
