@@ -29,7 +29,7 @@ export function strandedByMove(
 ): string | undefined {
   for (const name of relationsOf(state, leader).dependants) {
     const group = state.durable.groups[name];
-    if (group === undefined || !isRunning(state, group, now) || !leadersOf(state, name).includes(leader)) continue;
+    if (group === undefined || !isServedInPart(state, group, now) || !leadersOf(state, name).includes(leader)) continue;
     const nodes = nodesOf(state, name);
     if (nodes.every((node) => node === drained)) continue;
     const against = nodes.includes(to) ? nodeViolations(state, group, to, now) : [{ rule: 'not-listed' } as const];
@@ -48,8 +48,8 @@ export function strandedByMove(
     : `${preempted} would give way to ${leader} on ${to}, and has no other node`;
 }
 
-/** True if the group is served, or its owner runs a part of it. */
-function isRunning(state: ClusterState, group: GroupRecord, now: number): boolean {
+/** True if the group is served, in whole or in part. */
+function isServedInPart(state: ClusterState, group: GroupRecord, now: number): boolean {
   const { shown, run, lease } = group;
   if (shown !== 'waiting') return isServed(shown);
   return currentOwner(state, group, now) !== undefined && run?.epoch === lease?.epoch && isServed(run?.state);
@@ -64,7 +64,7 @@ function hasOtherNode(
   now: number,
 ): boolean {
   const group = state.durable.groups[name];
-  if (group === undefined || !isRunning(state, group, now)) return true;
+  if (group === undefined || !isServedInPart(state, group, now)) return true;
   const passes = (reason: Reason) => !isViolation(reason) || (reason.rule === 'not-apart' && reason.group === claimant);
   return rank(state, group, now, { asked: true }).some(
     ({ node, reasons }) => !taken.includes(node) && isSteady(state, node, now) && reasons.every(passes),
