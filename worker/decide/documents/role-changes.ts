@@ -73,9 +73,7 @@ function droppedNodeBlocker(state: ClusterState, was: string | undefined, on: re
   const listed = config?.groups[database.name]?.on ?? [];
   const dropped = listed.filter((node) => !on.includes(node) && nodes[node]?.removed === false);
   const node = lastReplicaAmong(state, database, dropped, now);
-  return (
-    node && `keep ${node} in \`on\` until there is a primary: ${lastReplicaText(database.name, node, promoter.name)}`
-  );
+  return node && `keep ${node} in \`on\` until there is a primary: ${lastReplicaText(database, node, promoter.name)}`;
 }
 
 /** True if the group promotes these instances now. C7: the owner's report overrides a stale document. */

@@ -81,8 +81,58 @@ for (const isCutOff of [false, true])
     match(roleChangeBlocker(cluster.state, databaseDocument({ on }, { on }), cluster.now), /^keep bob in `on`/);
   });
 
+test('a drain spares a standby whose probe has just begun to fail', () => {
+  const cluster = inMemory({ db: { failover: 'manual' }, links: { bob: 'down', carol: 'down' } });
+  Object.assign(cluster.server('bob'), { error: 'timeout', hidesError: true, link: 'up' });
+  cluster.round(200);
+  cluster.crashServer('alice');
+  cluster.fail('db');
+  cluster.runSeconds(2);
+  refusesToDrainBob(cluster);
+});
+
+test('a refused drain names the probe that fails', () => {
+  const cluster = replicatedUnprobed();
+  cluster.crash('alice');
+  cluster.runSeconds(20);
+  refusesToDrainBob(cluster);
+  match(cluster.outcome('drain'), /to compare the replicas, repair the probe on bob \(timeout\)/);
+});
+
+test('a restart and a drain spare the standby of an older agent if its peers keep their data only in memory', () => {
+  const cluster = inMemory({ db: { failover: 'manual' }, released: ['bob'], links: { carol: 'down' } });
+  cluster.crash('alice');
+  cluster.runSeconds(20);
+  cluster.handle(RESTART);
+  match(cluster.finish(), /^failed: .*upgrade the agent on bob/);
+  refusesToDrainBob(cluster);
+  equal(cluster.server('bob').run, 1);
+});
+
+test('the primary of an older agent can be drained', () => {
+  const cluster = inMemory({ released: ['alice', 'bob'] });
+  cluster.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
+  match(cluster.finish('drain'), /^succeeded/);
+  cluster.untilPromotions(2);
+  equal(cluster.primary, 'bob');
+});
+
+test('a document cannot drop a lost node whose stopped instance may have started since', () => {
+  const cluster = inMemory({ links: { carol: 'down' } });
+  cluster.server('bob').crashed = { kind: 'crashed' };
+  cluster.crashServer('bob');
+  cluster.runSeconds(2);
+  cluster.cutOff('bob');
+  cluster.crash('alice');
+  cluster.runSeconds(20);
+  const on = ['alice', 'carol'];
+  match(roleChangeBlocker(cluster.state, databaseDocument({ on }, { on }), cluster.now), /^keep bob in `on`/);
+});
+
 const DOUBTS = {
   'fails its probe': (cluster: ClusterWithDatabase) => Object.assign(cluster.server('carol'), { error: 'timeout' }),
+  'has just begun to fail its probe': (cluster: ClusterWithDatabase) =>
+    Object.assign(cluster.server('carol'), { error: 'timeout', hidesError: true }),
   'is silent': (cluster: ClusterWithDatabase) => cluster.crash('carol'),
   'has an older agent': () => undefined,
 };

@@ -4,13 +4,14 @@ import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isSilent } from '../leases/liveness.ts';
 import { unmanagedReason } from '../leases/maintenance.ts';
-import { isReporting, isRunning } from '../leases/role-presence.ts';
+import { isReporting, isRunning, mayBeRunning } from '../leases/role-presence.ts';
 import { type Database, isDatabase, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
 import { nodesOf } from '../model/records.ts';
 import type { DatabaseReplica } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { promotionViolation } from './eligibility.ts';
 import { compareReplicas, isUnreadable, mayHaveCaughtUp } from './replicas.ts';
+import { probedOn } from './standbys.ts';
 
 /** False if a rollout must not stop the group's instance on this node yet, because it is a database that needs it. */
 export function mayRestart(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
@@ -72,8 +73,13 @@ function mayHaveLastReplica(state: ClusterState, database: Database, node: strin
   const isPresent = (one: string) =>
     isRunning(state, database, one, now) && (one === node || !isSilent(state, one, now));
   if (primary !== undefined && isPresent(primary)) return false;
-  const { role, probe } = roles.members[node] ?? {};
-  if (role === 'stopped' || probe === undefined) return false;
+  const member = roles.members[node];
+  if (member === undefined) return false;
+  if (isReporting(state, database, node, now) ? member.role === 'stopped' : !mayBeRunning(member)) return false;
+  const { probe } = member;
+  // an older agent has no probe, and demotes its primary without a handover
+  if (probe === undefined)
+    return node !== roles.writer && Object.keys(roles.members).some((peer) => isOnlyInMemory(roles, peer));
   // after a restore nothing is known of it until a probe succeeds
   if (probe.persistence === undefined) return isRedis(state, database);
   return replicaAtRisk(state, database, node, now)?.is !== 'empty' && isOnlyInMemory(roles, node);
@@ -87,8 +93,17 @@ function replicaAtRisk(
   now: number,
 ): DatabaseReplica | undefined {
   const member = database.roles.members[node];
-  const isOutdated = !isReporting(state, database, node, now) && mayHaveCaughtUp(database.roles, member);
-  return isOutdated || isUnreadable(member?.probe) ? undefined : (member?.probe?.copy ?? { is: 'empty' });
+  if (member?.probe === undefined || isUnreadable(member.probe)) return undefined;
+  const isOutdated = isReporting(state, database, node, now)
+    ? lacksSample(state, database, node) && member.mayFollow?.length !== 0
+    : mayHaveCaughtUp(database.roles, member);
+  return isOutdated ? undefined : (member.probe.copy ?? { is: 'empty' });
+}
+
+/** True if the last report had no sample, as in the seconds before an agent reports that its probe fails. */
+function lacksSample(state: ClusterState, database: Database, node: string): boolean {
+  const probed = probedOn(state, database, node);
+  return probed !== undefined && probed.sample === undefined;
 }
 
 function isRedis({ durable }: ClusterState, { name }: Database): boolean {
@@ -107,7 +122,7 @@ export function lastReplicaAmong(
     Object.keys(members).filter((node) => !leaving.includes(node) && isRunning(state, database, node, now));
   const hasAllOf = (node: string, other: string) => {
     const { probe } = members[other] ?? {};
-    if (isUnreadable(probe) || isSilent(state, other, now)) return false;
+    if (isUnreadable(probe) || lacksSample(state, database, other) || isSilent(state, other, now)) return false;
     return compareReplicas(probe?.copy, replicaAtRisk(state, database, node, now)) === 'newest';
   };
   return leaving.find(

@@ -24,6 +24,11 @@ export function isRunning(state: ClusterState, database: Database, node: string,
   return database.roles.members[node]?.role !== 'stopped' && isReporting(state, database, node, now);
 }
 
+/** For a node that no longer reports: a stopped instance may have started since, by the view that its node has stored. */
+export function mayBeRunning({ role, mayFollow }: Member): boolean {
+  return role !== 'stopped' || mayFollow?.length !== 0;
+}
+
 /** True if the last primary has stopped or is lost. The promotion of a lost one stays open until it has a successor. */
 export function isPrimaryGone(state: ClusterState, database: Database, now: number): boolean {
   const primary = primaryOf(database.roles);
@@ -70,9 +75,7 @@ function droppedReplicas(state: ClusterState, database: Database): string[] {
   const isCounted = (node: string) => {
     const member = members[node];
     if (member === undefined) return isDoubted;
-    // a stopped instance may have started unreported, by the view that its node has stored
-    const mayRun = member.role !== 'stopped' || member.mayFollow?.length !== 0;
-    return mayBeNewest(member) && (member.probe?.persistence !== 'none' || (isRemoved(node) && mayRun));
+    return mayBeNewest(member) && (member.probe?.persistence !== 'none' || (isRemoved(node) && mayBeRunning(member)));
   };
   const known = new Set([...Object.keys(members), ...restoredCopies, ...listed]);
   return [...known].filter((node) => (!listed.includes(node) || isRemoved(node)) && isCounted(node));

@@ -64,7 +64,7 @@ function lastCopyFailure({ state, promoter, database, now }: Subject): Handover 
   const node =
     isWanted && database.roles.handover?.phase !== 'demoting' ? drainedLastReplica(state, database, now) : undefined;
   if (node === undefined) return undefined;
-  return { phase: 'failed', node, problem: lastReplicaText(database.name, node, promoter.name) };
+  return { phase: 'failed', node, problem: lastReplicaText(database, node, promoter.name) };
 }
 
 function nextPhase(subject: Subject): Handover | undefined {
@@ -201,7 +201,9 @@ export function successorProblem(
   if (!awaitsSuccessor(state, instances, node, now)) return moveProblem(state, instances, node, now);
   const { members } = instances.roles;
   if (hasLastReplica(state, instances, node, now)) {
-    const { persistence, error } = members[node]?.probe ?? {};
+    const { probe } = members[node] ?? {};
+    if (probe === undefined) return lastReplicaText(instances, node, instances.name);
+    const { persistence, error } = probe;
     const discardHint = `\`holdfast group stop ${instances.name}\` gives it up`;
     if (error !== undefined)
       return `its probe fails (${error}), so its data may be only in memory, and there is no primary; ${discardHint}`;
