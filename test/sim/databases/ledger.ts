@@ -152,9 +152,9 @@ export class Ledger {
     const { agent, refuses } = server.host;
     const hasFailed = [...(agent?.runs.values() ?? [])].some((run) => whyStops(run) === 'failure');
     const { nodes, groups } = this.#database.cluster.coordinator.state?.durable ?? {};
-    // the last primary keeps its data unless an operator has stopped its group
-    const mayStop = this.#last?.server !== server || groups?.db?.desired === 'stopped';
-    const isTakenOut = (nodes?.[server.name]?.mode !== 'ready' || !this.#isListed(server)) && mayStop;
+    // a drain or a document may stop the last copy only after an operator has stopped the group
+    const isTakenOut =
+      (nodes?.[server.name]?.mode !== 'ready' || !this.#isListed(server)) && groups?.db?.desired === 'stopped';
     // a node that was cut off receives the order late
     const isOrdered = this.#isStopOrdered && groups?.store?.desired === 'stopped';
     if (agent?.ending !== false || hasFailed || refuses.size > 0 || isTakenOut || isOrdered)
