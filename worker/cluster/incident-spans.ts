@@ -42,9 +42,12 @@ export function trackIncidents(sql: Sql, event: Logged, lastServedAt?: number): 
   if (group === null) return;
   // an owner may report a lost lease late, when another node has already served the group
   const isDown = lastServedAt !== undefined && lastServedAt <= at && UNSERVED.includes(kind);
-  if (OPENING.includes(kind) || isForcedTakeover(sql, event) || isDown) {
+  // its last owner did not release the group; no incident is open yet if that owner seemed to run on promises
+  const isForcedGrant = kind === ('group.granted' satisfies EventKind) && event.severity === 'warning';
+  if (OPENING.includes(kind) || isForcedGrant || isDown) {
     // a group has at most one open incident
     if (select(sql, 'SELECT 1 FROM incident WHERE service_group = ? AND closing IS NULL', group).length > 0) return;
+    if (isForcedGrant && wasStopped(sql, event)) return;
     const sign = firstSign(sql, { seq, at, group });
     const begun = Math.min(sign ?? at, lastServedAt ?? at);
     const row = { opening: seq, service_group: group, sign_at: begun === at ? sign : begun };
@@ -56,12 +59,8 @@ export function trackIncidents(sql: Sql, event: Logged, lastServedAt?: number): 
   }
 }
 
-/**
- * True if the event grants a group that its last owner did not release. No incident is open yet if that owner seemed to
- * run on promises. A group that an operator had stopped has no outage.
- */
-function isForcedTakeover(sql: Sql, { seq, kind, severity, service_group: group }: Logged): boolean {
-  if (kind !== ('group.granted' satisfies EventKind) || severity !== 'warning') return false;
+/** True if an operator had stopped the group before this event, so it has no outage. */
+function wasStopped(sql: Sql, { seq, service_group: group }: Logged): boolean {
   const [before] = select<{ kind: string }>(
     sql,
     'SELECT kind FROM event WHERE service_group = ? AND seq < ? AND kind IN (?, ?, ?) ORDER BY seq DESC LIMIT 1',
@@ -69,19 +68,20 @@ function isForcedTakeover(sql: Sql, { seq, kind, severity, service_group: group 
     seq,
     ...CLOSING,
   );
-  return before?.kind !== ('group.stopped' satisfies EventKind);
+  return before?.kind === ('group.stopped' satisfies EventKind);
 }
 
 /** True if the owner was only silent: it still runs the group under the same grant, and no resource failed. */
-function keptRunning(sql: Sql, { kind, epoch }: Logged, group: string): boolean {
+function keptRunning(sql: Sql, { seq, kind, epoch }: Logged, group: string): boolean {
   if (kind === 'group.stopped' || epoch === null) return false;
   const silent = sql.exec(
     `SELECT 1 FROM incident JOIN event ON seq = opening
      WHERE incident.service_group = ?1 AND closing IS NULL AND kind = 'group.waiting' AND epoch = ?2
-       AND NOT EXISTS (SELECT 1 FROM event WHERE service_group = ?1 AND seq > opening AND kind = ?3)`,
+       AND NOT EXISTS (SELECT 1 FROM event WHERE service_group = ?1 AND seq > opening AND seq < ?4 AND kind = ?3)`,
     group,
     epoch,
     SIGN,
+    seq,
   );
   return silent.toArray().length > 0;
 }
