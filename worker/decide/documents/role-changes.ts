@@ -7,7 +7,7 @@ import { promotableOf, promotedBy } from '../../../schemas/document/promotion.ts
 import { exclusiveKeyNames } from '../../../schemas/resources/index.ts';
 import { instanceOn } from '../instances/instances.ts';
 import { lastReplicaText } from '../instances/messages.ts';
-import { lastReplicaAmong } from '../instances/rolling.ts';
+import { lastReplicasAmong } from '../instances/rolling.ts';
 import { declaredKeys } from '../leases/exclusive-keys.ts';
 import { hasOlderConfig } from '../leases/history.ts';
 import { ownerNamed } from '../leases/lease.ts';
@@ -72,8 +72,11 @@ function droppedNodeBlocker(state: ClusterState, was: string | undefined, on: re
   if (database.desired === 'stopped' || promoter.desired === 'stopped') return undefined;
   const listed = config?.groups[database.name]?.on ?? [];
   const dropped = listed.filter((node) => !on.includes(node) && nodes[node]?.removed === false);
-  const node = lastReplicaAmong(state, database, dropped, now);
-  return node && `keep ${node} in \`on\` until there is a primary: ${lastReplicaText(database, node, promoter.name)}`;
+  const [node] = lastReplicasAmong(state, database, dropped, now);
+  return (
+    node &&
+    `keep ${node} in \`on\` until there is a primary: ${lastReplicaText({ state, promoter, database, node, now })}`
+  );
 }
 
 /** True if the group promotes these instances now. C7: the owner's report overrides a stale document. */

@@ -3,8 +3,7 @@
 import { namesText } from '../../../schemas/phrases.ts';
 import { NEWER_WRITES_RISK } from '../../../schemas/wire/replicas.ts';
 import { currentOwner } from '../leases/lease.ts';
-import { isReporting, presumedReplicas, rivalReplicas } from '../leases/role-presence.ts';
-import type { Database } from '../model/databases.ts';
+import { isReporting, isRunning, presumedReplicas, rivalReplicas } from '../leases/role-presence.ts';
 import type { Candidate, PromotionViolation } from './eligibility.ts';
 
 export const acceptRiskCommand = (group: string, node: string): string =>
@@ -79,13 +78,14 @@ export function causeText(violation: PromotionViolation): string {
   }
 }
 
-/** @param group the group whose stop discards the data. */
-export function lastReplicaText({ name, roles }: Database, node: string, group: string): string {
-  const remedies = Object.entries(roles.members).flatMap(([one, { role, probe }]) => {
-    if (role === 'stopped') return [];
-    if (probe === undefined) return [`upgrade the agent on ${one}, which has no probe`];
-    return probe.error === undefined ? [] : [`repair the probe on ${one} (${probe.error})`];
-  });
-  const comparison = remedies.length === 0 ? '' : `; to compare the replicas, ${remedies.join(' and ')}`;
-  return `the newest data of ${name} may be only in the memory of ${node}${comparison}; \`holdfast group stop ${group}\` gives it up`;
+/** Why the instance on the node is not stopped. `promoter`: the group whose stop discards the data. */
+export function lastReplicaText({ state, promoter, database, node, now }: Candidate): string {
+  const running = Object.entries(database.roles.members).filter(([one]) => isRunning(state, database, one, now));
+  const unprobed = running.filter(([, { probe }]) => probe === undefined).map(([one]) => one);
+  const remedies = [
+    ...running.flatMap(([one, { probe }]) => (probe?.error ? [`repair the probe on ${one} (${probe.error})`] : [])),
+    ...(unprobed.length === 0 ? [] : [`upgrade Holdfast on ${namesText(unprobed)}`]),
+  ];
+  const comparison = remedies.length === 0 ? '' : `; to compare the replicas, ${remedies.join(', and ')}`;
+  return `the newest data of ${database.name} may be only in the memory of ${node}${comparison}; \`holdfast group stop ${promoter.name}\` gives it up`;
 }

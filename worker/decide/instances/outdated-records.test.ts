@@ -1,6 +1,7 @@
 /** An outdated record of a replica must not let Holdfast stop or overwrite the last copy of data in memory. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
+import { declare } from '../../../schemas/resources/index.ts';
 import { roleChangeBlocker } from '../documents/role-changes.ts';
 import { ClusterWithDatabase, type DatabaseOptions, databaseDocument } from '../testing/database.ts';
 
@@ -33,7 +34,7 @@ test('an empty former primary is not promoted over a standby that was empty befo
   match(cluster.summary(), /^failed: .*bob/);
 });
 
-test('nor over one that detaches before its agent reports the failure of the probe', () => {
+test('an empty former primary is not promoted over a standby that detaches before its probe failure is reported', () => {
   const cluster = inMemory({ links: { bob: 'down', carol: 'down' } });
   Object.assign(cluster.server('bob'), { error: 'timeout', hidesError: true, link: 'up', detachesUnprobed: true });
   cluster.round(200);
@@ -52,6 +53,74 @@ test('a drain does not count on a silent primary', () => {
   cluster.crash('alice');
   cluster.runSeconds(3);
   refusesToDrainBob(cluster);
+});
+
+test('a drain waits for a primary that is silent for a moment, and cancels no move', () => {
+  const cluster = inMemory();
+  cluster.move('carol');
+  cluster.cutOff('alice');
+  cluster.runSeconds(3);
+  cluster.handle({ type: 'node-standby', node: 'bob', operation: 'drain' });
+  cluster.round();
+  cluster.round();
+  equal(cluster.server('bob').role, 'unpromoted');
+  cluster.cutOff('alice', false);
+  match(cluster.finish('drain'), /^succeeded/);
+  match(cluster.finish(), /^succeeded/);
+});
+
+test('a restart of an older agent’s standby waits for a primary that is silent for a moment', () => {
+  const cluster = inMemory({ released: ['bob'] });
+  cluster.handle(RESTART);
+  cluster.until(() => cluster.group('pg').everywhere?.turn?.node === 'bob');
+  cluster.cutOff('alice');
+  cluster.runSeconds(3);
+  cluster.cutOff('alice', false);
+  match(cluster.finish(), /^succeeded/);
+});
+
+test('the standby of an older agent can be drained at any point of a move', () => {
+  for (let rounds = 0; rounds < 14; rounds++) {
+    const cluster = inMemory({ released: ['bob'] });
+    cluster.move('carol');
+    for (let round = 0; round < rounds; round++) cluster.round();
+    cluster.handle({ type: 'node-standby', node: 'bob', operation: 'drain' });
+    match(cluster.finish('drain'), /^succeeded/);
+    match(cluster.finish(), /^succeeded/);
+  }
+});
+
+test('a document can drop a node that was drained and switched off', () => {
+  const cluster = inMemory({ db: { failover: 'manual' } });
+  cluster.handle({ type: 'node-standby', node: 'bob', operation: 'drain' });
+  cluster.finish('drain');
+  cluster.runSeconds(5);
+  cluster.crash('bob');
+  cluster.runSeconds(20);
+  cluster.crash('alice');
+  cluster.runSeconds(20);
+  const on = ['alice', 'carol'];
+  equal(roleChangeBlocker(cluster.state, databaseDocument({ on }, { on }), cluster.now), undefined);
+});
+
+test('a second document does not pass the rollout slot to the successor during a handover', () => {
+  const on = ['alice', 'bob'];
+  for (let rounds = 0; rounds < 10; rounds++) {
+    const cluster = inMemory({ db: { on }, pg: { on } });
+    cluster.standbys({ delayMs: 1_500 });
+    const apply = (version: string) => {
+      const server = declare({ type: 'ocf', agent: 'heartbeat:pgsql', params: { version }, promotable: true });
+      cluster.handle({ type: 'apply', config: databaseDocument({ on }, { on, resources: [server] }) });
+    };
+    apply('1');
+    cluster.until(() => cluster.group('pg').everywhere?.turn?.node === 'alice');
+    for (let round = 0; round < rounds; round++) cluster.round(200);
+    apply('2');
+    const { takenDown } = cluster.agent('bob').instances;
+    const restarts = takenDown.length;
+    for (let round = 0; round < 200 && cluster.primary !== 'bob'; round++) cluster.round(200);
+    deepEqual([cluster.history, takenDown.length], [['alice bob', 0], restarts]);
+  }
 });
 
 test('a restart and a drain spare a standby that was empty before its probe failed', () => {
@@ -104,8 +173,9 @@ test('a restart and a drain spare the standby of an older agent if its peers kee
   cluster.crash('alice');
   cluster.runSeconds(20);
   cluster.handle(RESTART);
-  match(cluster.finish(), /^failed: .*upgrade the agent on bob/);
+  match(cluster.finish(), /^failed: its data may be only in memory/);
   refusesToDrainBob(cluster);
+  match(cluster.outcome('drain'), /to compare the replicas, upgrade Holdfast on bob;/);
   equal(cluster.server('bob').run, 1);
 });
 
@@ -163,7 +233,7 @@ test('a rollout slot that was activated before the primary failed does not resta
   cluster.cutOff('bob', false);
   cluster.runSeconds(10);
   deepEqual([cluster.server('bob').run, cluster.server('bob').data.position > 0], [1, true]);
-  // only her own restart repairs carol's replication
+  // carol's replication is repaired only by her own restart
   cluster.until(() => cluster.server('carol').run === 2);
   cluster.server('carol').link = 'up';
   cluster.until(() => cluster.server('bob').run === 2 && cluster.primary === 'carol');

@@ -10,6 +10,7 @@ import { nodesOf } from '../model/records.ts';
 import type { DatabaseReplica } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { promotionViolation } from './eligibility.ts';
+import { instanceOn } from './instances.ts';
 import { compareReplicas, isUnreadable, mayHaveCaughtUp } from './replicas.ts';
 import { probedOn } from './standbys.ts';
 
@@ -69,13 +70,12 @@ export function hasLastReplica(state: ClusterState, database: Database, node: st
 function mayHaveLastReplica(state: ClusterState, database: Database, node: string, now: number): boolean {
   const { roles } = database;
   const primary = primaryOf(roles);
-  // a silent primary may have lost power
-  const isPresent = (one: string) =>
-    isRunning(state, database, one, now) && (one === node || !isSilent(state, one, now));
-  if (primary !== undefined && isPresent(primary)) return false;
+  const hasPrimary = primary !== undefined && isRunning(state, database, primary, now);
+  if (hasPrimary && (primary === node || !isPrimarySilent(state, database, now))) return false;
   const member = roles.members[node];
   if (member === undefined) return false;
-  if (isReporting(state, database, node, now) ? member.role === 'stopped' : !mayBeRunning(member)) return false;
+  const isRoleCertain = isReporting(state, database, node, now) || state.durable.nodes[node]?.mode === 'standby';
+  if (isRoleCertain ? member.role === 'stopped' : !mayBeRunning(member)) return false;
   const { probe } = member;
   // an older agent has no probe, and demotes its primary without a handover
   if (probe === undefined)
@@ -110,34 +110,51 @@ function isRedis({ durable }: ClusterState, { name }: Database): boolean {
   return promotableOf(durable.config?.groups[name])?.agent.endsWith(':redis') === true;
 }
 
-/** Of the nodes whose instances are to be stopped, one that may have writes in its memory that no other instance has. */
-export function lastReplicaAmong(
+/** Of the nodes whose instances are to be stopped, those that may have writes in memory that no other instance has. */
+export function lastReplicasAmong(
   state: ClusterState,
   database: Database,
   leaving: readonly string[],
   now: number,
-): string | undefined {
-  const { members } = database.roles;
+): string[] {
+  const { members, promotion, writer } = database.roles;
   const staying = () =>
     Object.keys(members).filter((node) => !leaving.includes(node) && isRunning(state, database, node, now));
   const hasAllOf = (node: string, other: string) => {
-    const { probe } = members[other] ?? {};
+    const { probe, standing } = members[other] ?? {};
     if (isUnreadable(probe) || lacksSample(state, database, other) || isSilent(state, other, now)) return false;
+    if (other === writer && standing === 'current' && promotion?.demotion?.isClean === true) return true;
     return compareReplicas(probe?.copy, replicaAtRisk(state, database, node, now)) === 'newest';
   };
-  return leaving.find(
+  return leaving.filter(
     (node) => mayHaveLastReplica(state, database, node, now) && !staying().some((other) => hasAllOf(node, other)),
   );
 }
 
-/** A drained node whose instance is about to be stopped with writes that no other one has. */
-export function drainedLastReplica(state: ClusterState, database: Database, now: number): string | undefined {
+/** The drained nodes whose instances are about to be stopped with writes that no other one has. */
+export function drainedLastReplicas(state: ClusterState, database: Database, now: number): string[] {
+  const promoter = promoterOf(state, database.name);
+  if (database.desired !== 'started' || promoter?.desired === 'stopped') return [];
   const drained = Object.keys(database.roles.members).filter(
     (node) => state.durable.nodes[node]?.mode === 'standby' && isRunning(state, database, node, now),
   );
   // without a group that promotes, no handover precedes the stop of the primary
   const isDeclared = state.durable.config?.groups[database.name] !== undefined;
-  const primary = isDeclared && promoterOf(state, database.name) === undefined ? primaryOf(database.roles) : undefined;
-  if (primary !== undefined && drained.includes(primary) && isOnlyInMemory(database.roles, primary)) return primary;
-  return lastReplicaAmong(state, database, drained, now);
+  const primary = isDeclared && promoter === undefined ? primaryOf(database.roles) : undefined;
+  if (primary !== undefined && drained.includes(primary) && isOnlyInMemory(database.roles, primary)) return [primary];
+  return lastReplicasAmong(state, database, drained, now);
+}
+
+/** True if the primary may have lost power, but is not lost yet. Drains and restarts wait for the outcome. */
+export function isPrimarySilent(state: ClusterState, database: Database, now: number): boolean {
+  const primary = primaryOf(database.roles);
+  return primary !== undefined && isRunning(state, database, primary, now) && isSilent(state, primary, now);
+}
+
+/** True if the drained node keeps its instance running until the silent primary reports or is lost. */
+export function isDrainDeferred(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
+  if (!isDatabase(group) || !isPrimarySilent(state, group, now)) return false;
+  // `run` would restart an instance that is already stopping
+  if (instanceOn(state, group.name, node, now)?.state === 'stopping') return false;
+  return drainedLastReplicas(state, group, now).includes(node);
 }

@@ -15,8 +15,9 @@ import { versionSeen, withEnd, withPoll } from '../instances/promotions.ts';
 import { followBootstrap } from '../instances/quorum.ts';
 import {
   awaitsSuccessor,
-  drainedLastReplica,
+  drainedLastReplicas,
   hasLastReplica,
+  isPrimarySilent,
   promoterInMemory,
   scoreDeadline,
 } from '../instances/rolling.ts';
@@ -60,11 +61,10 @@ function followHandover(state: ClusterState, database: Database, now: number): O
 
 /** Without a primary there is no handover to wait for, but a drain must still not stop the last replica. */
 function lastCopyFailure({ state, promoter, database, now }: Subject): Handover | undefined {
-  const isWanted = promoter.desired === 'started' && database.desired === 'started';
-  const node =
-    isWanted && database.roles.handover?.phase !== 'demoting' ? drainedLastReplica(state, database, now) : undefined;
+  if (database.roles.handover?.phase === 'demoting' || isPrimarySilent(state, database, now)) return undefined;
+  const [node] = drainedLastReplicas(state, database, now);
   if (node === undefined) return undefined;
-  return { phase: 'failed', node, problem: lastReplicaText(database, node, promoter.name) };
+  return { phase: 'failed', node, problem: lastReplicaText({ state, promoter, database, node, now }) };
 }
 
 function nextPhase(subject: Subject): Handover | undefined {
@@ -201,10 +201,11 @@ export function successorProblem(
   if (!awaitsSuccessor(state, instances, node, now)) return moveProblem(state, instances, node, now);
   const { members } = instances.roles;
   if (hasLastReplica(state, instances, node, now)) {
+    if (isPrimarySilent(state, instances, now)) return undefined;
     const { probe } = members[node] ?? {};
-    if (probe === undefined) return lastReplicaText(instances, node, instances.name);
-    const { persistence, error } = probe;
     const discardHint = `\`holdfast group stop ${instances.name}\` gives it up`;
+    if (probe === undefined) return `its data may be only in memory, and there is no primary; ${discardHint}`;
+    const { persistence, error } = probe;
     if (error !== undefined)
       return `its probe fails (${error}), so its data may be only in memory, and there is no primary; ${discardHint}`;
     if (persistence === undefined) return undefined;

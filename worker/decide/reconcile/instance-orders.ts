@@ -4,7 +4,7 @@ import { RESTARTS } from '../../../schemas/wire/capabilities.ts';
 import type { EverywhereOrder } from '../../../schemas/wire/reply.ts';
 import { documentRevision } from '../../../schemas/wire/revisions.ts';
 import { canRunEverywhere, instanceOn, isHealthyOn, runsEverywhere } from '../instances/instances.ts';
-import { mayRestart } from '../instances/rolling.ts';
+import { isDrainDeferred, mayRestart } from '../instances/rolling.ts';
 import { revisionFor } from '../leases/exclusive-keys.ts';
 import { staleDataBlocker } from '../leases/history.ts';
 import { currentOwner, ownerNamed } from '../leases/lease.ts';
@@ -76,7 +76,8 @@ export function orderFor(state: ClusterState, group: GroupRecord, node: string, 
   if (!runsEverywhere(state, group.name) || ![...on, ...droppedPrimary(state, group)].includes(node)) return 'stop';
   if (stopsLater(state, group, node, now)) return 'run';
   if (group.desired === 'stopped') return 'stop';
-  if (state.durable.nodes[node]?.mode === 'standby') return stopAfterOthers(state, group, node, now);
+  if (state.durable.nodes[node]?.mode === 'standby')
+    return isDrainDeferred(state, group, node, now) ? 'run' : stopAfterOthers(state, group, node, now);
   return awaitedOn(state, group, node, now).length > 0 ? 'pause' : 'run'; // mutant: everywhere-after/runs-on
 }
 

@@ -88,9 +88,10 @@ function steadyInMs({ since }: Pick<InstanceReport, 'since'>, now: number): numb
 function isUnused(state: ClusterState, group: GroupRecord, turn: RolloutSlot, now: number): boolean {
   const { node } = turn;
   const isActive = hasActiveSlot(state, group, node) && staleDataBlocker(state, now) === undefined;
-  // the node has become the primary since, and its successor may need the slot first
   const waits = instanceOn(state, group.name, node, now)?.waits === true;
-  if (waits && !mayRestart(state, group, node, now) && (nextNode(state, group, now) ?? node) !== node) return true;
+  // the node has become the primary since, and its successor may need the slot before a handover begins
+  const isBlocked = waits && group.roles?.handover === undefined && !mayRestart(state, group, node, now);
+  if (isBlocked && (nextNode(state, group, now) ?? node) !== node) return true;
   if (isActive && orderFor(state, group, node, now) !== 'pause') return false;
   const isUntouched = turn.begun === undefined || waits;
   // an instance under maintenance does not report `waits`
