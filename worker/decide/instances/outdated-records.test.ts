@@ -103,24 +103,63 @@ test('a document can drop a node that was drained and switched off', () => {
   equal(roleChangeBlocker(cluster.state, databaseDocument({ on }, { on }), cluster.now), undefined);
 });
 
-test('a second document does not pass the rollout slot to the successor during a handover', () => {
+function applyVersion(cluster: ClusterWithDatabase, version: string): void {
   const on = ['alice', 'bob'];
+  const server = declare({ type: 'ocf', agent: 'heartbeat:pgsql', params: { version }, promotable: true });
+  cluster.handle({ type: 'apply', config: databaseDocument({ on }, { on, resources: [server] }) });
+}
+
+/** Bob has applied a document. Alice holds the rollout slot, and is about to hand over to him. */
+function rollingOutToPrimary(): ClusterWithDatabase {
+  const on = ['alice', 'bob'];
+  const cluster = inMemory({ db: { on }, pg: { on } });
+  cluster.standbys({ delayMs: 1_500 });
+  applyVersion(cluster, '1');
+  cluster.until(() => cluster.group('pg').everywhere?.turn?.node === 'alice');
+  return cluster;
+}
+
+test('a second document does not pass the rollout slot to the successor during a handover', () => {
   for (let rounds = 0; rounds < 10; rounds++) {
-    const cluster = inMemory({ db: { on }, pg: { on } });
-    cluster.standbys({ delayMs: 1_500 });
-    const apply = (version: string) => {
-      const server = declare({ type: 'ocf', agent: 'heartbeat:pgsql', params: { version }, promotable: true });
-      cluster.handle({ type: 'apply', config: databaseDocument({ on }, { on, resources: [server] }) });
-    };
-    apply('1');
-    cluster.until(() => cluster.group('pg').everywhere?.turn?.node === 'alice');
+    const cluster = rollingOutToPrimary();
     for (let round = 0; round < rounds; round++) cluster.round(200);
-    apply('2');
+    applyVersion(cluster, '2');
     const { takenDown } = cluster.agent('bob').instances;
     const restarts = takenDown.length;
     for (let round = 0; round < 200 && cluster.primary !== 'bob'; round++) cluster.round(200);
     deepEqual([cluster.history, takenDown.length], [['alice bob', 0], restarts]);
   }
+});
+
+test('a document that repairs the successor reaches it after the handover has timed out', () => {
+  const cluster = rollingOutToPrimary();
+  const bob = cluster.server('bob');
+  const { run } = bob;
+  bob.link = 'down';
+  applyVersion(cluster, '2');
+  cluster.until(() => bob.run > run);
+  bob.link = 'up';
+  cluster.untilPromotions(2);
+  deepEqual(cluster.history, ['alice bob', 0]);
+});
+
+test('a deferred drain is aborted with the data intact when the silent primary is lost', () => {
+  const cluster = inMemory({ links: { carol: 'down' } });
+  cluster.crash('alice');
+  cluster.runSeconds(3);
+  cluster.handle({ type: 'node-standby', node: 'bob', operation: 'drain' });
+  for (let round = 0; round < 150; round++) cluster.round();
+  match(cluster.outcome('drain'), /^failed: .*only in the memory of bob/);
+  deepEqual([cluster.server('bob').run, cluster.primary], [1, 'bob']);
+});
+
+test('an aborted drain has not emptied the demoted primary', () => {
+  const cluster = inMemory({ released: ['bob'], links: { carol: 'down' } });
+  cluster.standbys({ delayMs: 600 });
+  cluster.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
+  for (let round = 0; round < 30; round++) cluster.round(200);
+  match(cluster.finish('drain'), /^failed: .*only in the memory of alice/);
+  equal(cluster.server('alice').run, 1);
 });
 
 test('a restart and a drain spare a standby that was empty before its probe failed', () => {
@@ -195,6 +234,7 @@ test('a document cannot drop a lost node whose stopped instance may have started
   cluster.cutOff('bob');
   cluster.crash('alice');
   cluster.runSeconds(20);
+  cluster.handle({ type: 'node-standby', node: 'bob', operation: 'drain' });
   const on = ['alice', 'carol'];
   match(roleChangeBlocker(cluster.state, databaseDocument({ on }, { on }), cluster.now), /^keep bob in `on`/);
 });

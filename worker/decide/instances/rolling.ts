@@ -74,7 +74,9 @@ function mayHaveLastReplica(state: ClusterState, database: Database, node: strin
   if (hasPrimary && (primary === node || !isPrimarySilent(state, database, now))) return false;
   const member = roles.members[node];
   if (member === undefined) return false;
-  const isRoleCertain = isReporting(state, database, node, now) || state.durable.nodes[node]?.mode === 'standby';
+  const hasDrained =
+    isDrained(state, node) && state.volatile.nodes[node]?.instances?.[database.name]?.state === 'stopped';
+  const isRoleCertain = hasDrained || isReporting(state, database, node, now);
   if (isRoleCertain ? member.role === 'stopped' : !mayBeRunning(member)) return false;
   const { probe } = member;
   // an older agent has no probe, and demotes its primary without a handover
@@ -106,6 +108,8 @@ function lacksSample(state: ClusterState, database: Database, node: string): boo
   return probed !== undefined && probed.sample === undefined;
 }
 
+const isDrained = ({ durable }: ClusterState, node: string) => durable.nodes[node]?.mode === 'standby';
+
 function isRedis({ durable }: ClusterState, { name }: Database): boolean {
   return promotableOf(durable.config?.groups[name])?.agent.endsWith(':redis') === true;
 }
@@ -119,7 +123,9 @@ export function lastReplicasAmong(
 ): string[] {
   const { members, promotion, writer } = database.roles;
   const staying = () =>
-    Object.keys(members).filter((node) => !leaving.includes(node) && isRunning(state, database, node, now));
+    nodesOf(state, database.name).filter(
+      (node) => !leaving.includes(node) && !isDrained(state, node) && isRunning(state, database, node, now),
+    );
   const hasAllOf = (node: string, other: string) => {
     const { probe, standing } = members[other] ?? {};
     if (isUnreadable(probe) || lacksSample(state, database, other) || isSilent(state, other, now)) return false;
@@ -134,13 +140,13 @@ export function lastReplicasAmong(
 /** The drained nodes whose instances are about to be stopped with writes that no other one has. */
 export function drainedLastReplicas(state: ClusterState, database: Database, now: number): string[] {
   const promoter = promoterOf(state, database.name);
-  if (database.desired !== 'started' || promoter?.desired === 'stopped') return [];
+  const isDeclared = state.durable.config?.groups[database.name] !== undefined;
+  if (!isDeclared || database.desired !== 'started' || promoter?.desired === 'stopped') return [];
   const drained = Object.keys(database.roles.members).filter(
-    (node) => state.durable.nodes[node]?.mode === 'standby' && isRunning(state, database, node, now),
+    (node) => isDrained(state, node) && isRunning(state, database, node, now),
   );
   // without a group that promotes, no handover precedes the stop of the primary
-  const isDeclared = state.durable.config?.groups[database.name] !== undefined;
-  const primary = isDeclared && promoter === undefined ? primaryOf(database.roles) : undefined;
+  const primary = promoter === undefined ? primaryOf(database.roles) : undefined;
   if (primary !== undefined && drained.includes(primary) && isOnlyInMemory(database.roles, primary)) return [primary];
   return lastReplicasAmong(state, database, drained, now);
 }
@@ -151,9 +157,9 @@ export function isPrimarySilent(state: ClusterState, database: Database, now: nu
   return primary !== undefined && isRunning(state, database, primary, now) && isSilent(state, primary, now);
 }
 
-/** True if the drained node keeps its instance running until the silent primary reports or is lost. */
+/** True if the drained node keeps its instance running, until another one has its data or the drain is aborted. */
 export function isDrainDeferred(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
-  if (!isDatabase(group) || !isPrimarySilent(state, group, now)) return false;
+  if (!isDatabase(group)) return false;
   // `run` would restart an instance that is already stopping
   if (instanceOn(state, group.name, node, now)?.state === 'stopping') return false;
   return drainedLastReplicas(state, group, now).includes(node);

@@ -89,8 +89,10 @@ function isUnused(state: ClusterState, group: GroupRecord, turn: RolloutSlot, no
   const { node } = turn;
   const isActive = hasActiveSlot(state, group, node) && staleDataBlocker(state, now) === undefined;
   const waits = instanceOn(state, group.name, node, now)?.waits === true;
-  // the node has become the primary since, and its successor may need the slot before a handover begins
-  const isBlocked = waits && group.roles?.handover === undefined && !mayRestart(state, group, node, now);
+  // the primary's successor may need the slot first, unless a handover is under way and has not timed out
+  const { handover } = group.roles ?? {};
+  const isHandingOver = handover !== undefined && (handover.phase === 'demoting' || handover.problem === undefined);
+  const isBlocked = waits && !isHandingOver && !mayRestart(state, group, node, now);
   if (isBlocked && (nextNode(state, group, now) ?? node) !== node) return true;
   if (isActive && orderFor(state, group, node, now) !== 'pause') return false;
   const isUntouched = turn.begun === undefined || waits;
