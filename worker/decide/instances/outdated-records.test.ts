@@ -143,6 +143,19 @@ test('a document that repairs the successor reaches it after the handover has ti
   deepEqual(cluster.history, ['alice bob', 0]);
 });
 
+test('a successor that gets the rollout slot is not restarted while the primary is being demoted', () => {
+  const cluster = rollingOutToPrimary();
+  cluster.standbys({ link: 'stalled' });
+  cluster.until(() => cluster.group('pg').roles?.handover?.problem !== undefined);
+  cluster.runSeconds(1);
+  cluster.standbys({ link: 'up' });
+  for (let round = 0; round < 7; round++) cluster.round(200);
+  applyVersion(cluster, '2');
+  for (let round = 0; round < 25; round++) cluster.round(200);
+  cluster.untilPromotions(2);
+  deepEqual(cluster.history, ['alice bob', 0]);
+});
+
 test('a deferred drain is aborted with the data intact when the silent primary is lost', () => {
   const cluster = inMemory({ links: { carol: 'down' } });
   cluster.crash('alice');

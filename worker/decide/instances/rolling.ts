@@ -16,6 +16,8 @@ import { probedOn } from './standbys.ts';
 
 /** False if a rollout must not stop the group's instance on this node yet, because it is a database that needs it. */
 export function mayRestart(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
+  // the standbys are receiving the primary's last writes
+  if (group.roles?.handover?.phase === 'demoting' && node !== group.roles.writer) return false;
   return !awaitsSuccessor(state, group, node, now) && promoterInMemory(state, group, node, now) === undefined;
 }
 
