@@ -9,6 +9,11 @@ import { chosenLeaseText } from '../auto-lease.ts';
 import { exceedsText, usageAdvice } from '../usage.ts';
 import { type Catalogue, error, info, type Names, warning } from './entry.ts';
 
+const switchedText = (nodes: Names) =>
+  nodes.length === 0
+    ? 'a node has joined it'
+    : `${nodes.join(', ')} ${nodes.length === 1 ? 'has' : 'have'} switched to it`;
+
 /** How a node proves that the coordinator's data is an older copy (C7). */
 export type StaleDataEvidence =
   | { readonly by: 'history'; readonly history: string | null }
@@ -73,7 +78,7 @@ export const CLUSTER_EVENTS = {
   ),
   'coordinator.restored/adopted': warning(
     (p: { revision: number; waitingFor: Names; webhooksLost: boolean }) =>
-      `this coordinator replaces a lost one, with revision ${p.revision} of the configuration. Running groups keep running; nothing is renewed or granted until ${p.waitingFor.join(', ')} have switched to it, or \`holdfast cluster confirm-history\`${p.webhooksLost ? '. Its webhooks are lost with it: `holdfast webhook create URL`' : ''}`,
+      `this coordinator replaces a lost one, with revision ${p.revision} of the configuration. Running groups keep running; nothing is renewed or granted until ${switchedText(p.waitingFor)}, or \`holdfast cluster confirm-history\`${p.webhooksLost ? '. Its webhooks are lost with it: `holdfast webhook create URL`' : ''}`,
   ),
   'coordinator.restored/nodes-switched': info(
     'every node has switched to this coordinator: renewals resume now, and grants shortly',

@@ -16,6 +16,7 @@ import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
 import { maintenance, startBlocker } from '../../worker/decide/leases/maintenance.ts';
 import { unfencedNodes } from '../../worker/decide/leases/power-off.ts';
 import { isDatabase } from '../../worker/decide/model/databases.ts';
+import { membersOf } from '../../worker/decide/model/records.ts';
 import type { ClusterState, GroupRecord } from '../../worker/decide/model/state.ts';
 import { alreadyRunning } from '../../worker/decide/placement/already-running.ts';
 import { waitReasons } from '../../worker/decide/status/group-state.ts';
@@ -194,8 +195,12 @@ export function unattendedProblem(cluster: Cluster): string | undefined {
   if (status === undefined || state === undefined) return 'the coordinator does not run';
   if (state.durable.restored !== null) {
     const { waitingFor, revision, gathers } = missingSinceRestore(state);
+    const awaitsJoin = gathers !== undefined && membersOf(state).length === 0;
     const needsOperator =
-      revision !== undefined || gathers?.later !== undefined || waitingFor.some((node) => isAbsent(cluster, node));
+      awaitsJoin ||
+      revision !== undefined ||
+      gathers?.later !== undefined ||
+      waitingFor.some((node) => isAbsent(cluster, node));
     if (!needsOperator) return `without an operator the restore does not end: it waits for ${waitingFor}`;
   }
   for (const [name, shown] of Object.entries(status.groups)) {

@@ -411,4 +411,5 @@ export const FAILED: readonly FailedSeed[] = [
     database: true,
     only: ['probe-failure', 'server-crash', 'reboot', 'broken-replication', 'restart', 'standby', 'isolation'],
   },
+  { bug: 'the referee expected an adoption without members to end unattended', seed: 104_000_913, edited: true },
 ];

@@ -117,3 +117,11 @@ test('a replacement renews nothing for a node that joined after the backup, whil
   cluster.report('alice', { ...ABLE, ...owns(1), newestOnly: false, members: ['bob', 'carol'] });
   equal(switches(cluster, 'alice', owns(1)).problem?.code, 'gathering');
 });
+
+test('the event of an adoption without members says that a node has to join', () => {
+  const cluster = new TestCluster();
+  for (const node of NODES) cluster.handle({ type: 'node-remove', node, force: true });
+  const spare = snapshotOf({ nodes: [] });
+  const { effects } = cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare }), config: DOCUMENT });
+  match(JSON.stringify(effects), /until a node has joined it/);
+});
