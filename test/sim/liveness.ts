@@ -14,7 +14,7 @@ import { statusOf } from '../../worker/decide/cluster-status.ts';
 import { startHeldFor } from '../../worker/decide/instances/eligibility.ts';
 import { missingSinceRestore } from '../../worker/decide/leases/history.ts';
 import { maintenance, startBlocker } from '../../worker/decide/leases/maintenance.ts';
-import { unfencedNodes } from '../../worker/decide/leases/power-off.ts';
+import { needsProof, unfencedNodes } from '../../worker/decide/leases/power-off.ts';
 import { isDatabase } from '../../worker/decide/model/databases.ts';
 import { membersOf } from '../../worker/decide/model/records.ts';
 import type { ClusterState, GroupRecord } from '../../worker/decide/model/state.ts';
@@ -178,7 +178,7 @@ function problemOf(cluster: Cluster, name: string, shown: Status['groups'][strin
   if (shown.state === 'waiting' && awaitsManualStop(cluster, group, shown)) return undefined;
   if (group.lease?.rest !== undefined && owner !== undefined && cannotRelease(cluster, owner)) return undefined;
   // `missedFencing` checks that no device could end this wait
-  const unfenced = shown.powerFenced ? unfencedNodes(state, group) : [];
+  const unfenced = shown.powerFenced || needsProof(state, group) ? unfencedNodes(state, group) : [];
   // F6: a machine that has joined under the owner's name cannot vouch for the owner
   const isReplaced = (node: string) => node === owner && group.lease?.barred[node] !== undefined;
   if (unfenced.some((node) => cannotRelease(cluster, node) || isReplaced(node))) return undefined;

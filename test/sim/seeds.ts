@@ -412,4 +412,11 @@ export const FAILED: readonly FailedSeed[] = [
     only: ['probe-failure', 'server-crash', 'reboot', 'broken-replication', 'restart', 'standby', 'isolation'],
   },
   { bug: 'the referee expected an adoption without members to end unattended', seed: 104_000_913, edited: true },
+  {
+    bug: 'the referee expected no fencing for a lease that still covers a resource of `fence: power`',
+    seed: 105_001_854,
+    edited: true,
+    power: true,
+    autoLease: true,
+  },
 ];
