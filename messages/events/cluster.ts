@@ -9,10 +9,12 @@ import { chosenLeaseText } from '../auto-lease.ts';
 import { exceedsText, usageAdvice } from '../usage.ts';
 import { type Catalogue, error, info, type Names, warning } from './entry.ts';
 
-const switchedText = (nodes: Names) =>
-  nodes.length === 0
-    ? 'a node has joined it'
-    : `${nodes.join(', ')} ${nodes.length === 1 ? 'has' : 'have'} switched to it`;
+function adoptionWaitText({ waitingFor, hasMembers }: { waitingFor: Names; hasMembers: boolean }): string {
+  if (hasMembers && waitingFor.length === 0) return '';
+  const switched = `${waitingFor.join(', ')} ${waitingFor.length === 1 ? 'has' : 'have'} switched to it`;
+  const until = waitingFor.length === 0 ? 'a node has joined it' : switched;
+  return `; nothing is renewed or granted until ${until}, or \`holdfast cluster confirm-history\``;
+}
 
 /** How a node proves that the coordinator's data is an older copy (C7). */
 export type StaleDataEvidence =
@@ -77,8 +79,8 @@ export const CLUSTER_EVENTS = {
       `the backup of ${p.takenAt} was restored, with revision ${p.revision} of the configuration. Running groups keep running; nothing is granted until every node has reported`,
   ),
   'coordinator.restored/adopted': warning(
-    (p: { revision: number; waitingFor: Names; webhooksLost: boolean }) =>
-      `this coordinator replaces a lost one, with revision ${p.revision} of the configuration. Running groups keep running; nothing is renewed or granted until ${switchedText(p.waitingFor)}, or \`holdfast cluster confirm-history\`${p.webhooksLost ? '. Its webhooks are lost with it: `holdfast webhook create URL`' : ''}`,
+    (p: { revision: number; waitingFor: Names; hasMembers: boolean; webhooksLost: boolean }) =>
+      `this coordinator replaces a lost one, with revision ${p.revision} of the configuration. Running groups keep running${adoptionWaitText(p)}${p.webhooksLost ? '. Its webhooks are lost with it: `holdfast webhook create URL`' : ''}`,
   ),
   'coordinator.restored/nodes-switched': info(
     'every node has switched to this coordinator: renewals resume now, and grants shortly',

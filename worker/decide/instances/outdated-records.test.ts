@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { declare } from '../../../schemas/resources/index.ts';
 import { roleChangeBlocker } from '../documents/role-changes.ts';
 import { ClusterWithDatabase, type DatabaseOptions, databaseDocument } from '../testing/database.ts';
+import { mayRestart } from './rolling.ts';
 
 const RESTART = { type: 'group-restart', group: 'pg', operation: 'op' } as const;
 
@@ -154,6 +155,22 @@ test('a successor that gets the rollout slot is not restarted while the primary 
   for (let round = 0; round < 25; round++) cluster.round(200);
   cluster.untilPromotions(2);
   deepEqual(cluster.history, ['alice bob', 0]);
+});
+
+test('a standby may be restarted after the primary was lost during its demotion', () => {
+  const cluster = new ClusterWithDatabase({ db: { on: ['alice', 'bob'] } });
+  cluster.standbys({ delayMs: 1_500 });
+  cluster.move('bob');
+  const roles = () => cluster.group('pg').roles;
+  for (let round = 0; round < 100 && roles()?.handover?.phase !== 'demoting'; round++) cluster.round();
+  cluster.standbys({ link: 'down' });
+  for (let round = 0; round < 100 && roles()?.promotion?.demotion === undefined; round++) cluster.round();
+  const mayRestartCarol = () => mayRestart(cluster.state, cluster.group('pg'), 'carol', cluster.now);
+  equal(mayRestartCarol(), false);
+  cluster.crash('alice');
+  cluster.crash('bob');
+  cluster.runSeconds(20);
+  deepEqual([roles()?.handover?.phase, mayRestartCarol()], ['demoting', true]);
 });
 
 test('a deferred drain is aborted with the data intact when the silent primary is lost', () => {

@@ -16,9 +16,14 @@ import { probedOn } from './standbys.ts';
 
 /** False if a rollout must not stop the group's instance on this node yet, because it is a database that needs it. */
 export function mayRestart(state: ClusterState, group: GroupRecord, node: string, now: number): boolean {
-  // the standbys are receiving the primary's last writes
-  if (group.roles?.handover?.phase === 'demoting' && node !== group.roles.writer) return false;
+  if (isDatabase(group) && receivesLastWrites(state, group, node, now)) return false;
   return !awaitsSuccessor(state, group, node, now) && promoterInMemory(state, group, node, now) === undefined;
+}
+
+/** True for a standby while a primary that still reports is being demoted for a handover. */
+function receivesLastWrites(state: ClusterState, database: Database, node: string, now: number): boolean {
+  const { handover, writer = node } = database.roles;
+  return handover?.phase === 'demoting' && writer !== node && isReporting(state, database, writer, now);
 }
 
 /** @returns the group that has to leave this node first, because a restart in place would empty its primary. */

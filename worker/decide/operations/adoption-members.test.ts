@@ -125,3 +125,15 @@ test('the event of an adoption without members says that a node has to join', ()
   const { effects } = cluster.handle({ type: 'adopt', adoption: adoptionOf({ spare }), config: DOCUMENT });
   match(JSON.stringify(effects), /until a node has joined it/);
 });
+
+test('the event of a second adoption names no wait if every node has switched', () => {
+  const cluster = new TestCluster();
+  const adopt = (laterMs: number) => {
+    const version = `${cluster.state.durable.generation}.${cluster.now + laterMs}.0123456789abcdef`;
+    const adoption = adoptionOf({ spare: snapshotOf({ version }) });
+    return JSON.stringify(cluster.handle({ type: 'adopt', adoption, config: DOCUMENT }).effects);
+  };
+  match(adopt(1_000), /until alice, bob, carol have switched to it/);
+  for (const node of NODES) switches(cluster, node);
+  match(adopt(2_000), /Running groups keep running"/);
+});

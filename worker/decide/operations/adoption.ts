@@ -22,7 +22,7 @@ import { timingOf } from '../leases/lease.ts';
 import type { Effect, EventOf, Outcome } from '../model/events.ts';
 import { groupOfLease } from '../model/group-names.ts';
 import { event, refuse } from '../model/outcome.ts';
-import { mapValues, memberSince, newGroup, newNode, supports, withDurable } from '../model/records.ts';
+import { mapValues, memberSince, membersOf, newGroup, newNode, supports, withDurable } from '../model/records.ts';
 import type { ClusterState, Durable, NodeRecord } from '../model/state.ts';
 import { withoutCoordinatorHost } from '../power/devices.ts';
 import { withBarred } from './node-actions.ts';
@@ -65,7 +65,8 @@ export function onAdopt(before: ClusterState, { adoption, config }: EventOf<'ado
     restored,
   });
   const webhooksLost = isEmpty(before) && snapshot.webhooks;
-  const facts = { revision: state.durable.revision, waitingFor: yetToReport(state), webhooksLost };
+  const hasMembers = membersOf(state).length > 0;
+  const facts = { revision: state.durable.revision, waitingFor: yetToReport(state), hasMembers, webhooksLost };
   const dropped = lostOperationEvents(snapshot.timed ?? [], durable, now);
   return { state, effects: [event(now, 'coordinator.restored/adopted', facts), ...dropped] };
 }
