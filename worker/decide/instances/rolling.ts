@@ -1,10 +1,10 @@
-/** When a rollout may stop the primary, and when a rollout, drain or document may stop an in-memory instance. */
+/** When a rollout may stop a database instance, and when a drain or document may stop an in-memory instance. */
 import { promotableOf } from '../../../schemas/document/promotion.ts';
 import { CATCH_UP_MS } from '../../../schemas/limits.ts';
 import { currentOwner } from '../leases/lease.ts';
 import { isSilent } from '../leases/liveness.ts';
 import { unmanagedReason } from '../leases/maintenance.ts';
-import { isReporting, isRunning, mayBeRunning } from '../leases/role-presence.ts';
+import { isPrimaryGone, isReporting, isRunning, mayBeRunning } from '../leases/role-presence.ts';
 import { type Database, isDatabase, isOnlyInMemory, primaryOf, promoterOf } from '../model/databases.ts';
 import { nodesOf } from '../model/records.ts';
 import type { DatabaseReplica } from '../model/role-state.ts';
@@ -41,10 +41,11 @@ export function promoterInMemory(
 /**
  * True if a rolling change must not take down the instance on this node yet: it is the primary, or was until a moment ago, and no standby can take its
  * place. Without any standby, or with none that its agent scores in time, a primary is restarted where it is, unless its data is only in memory.
+ * Also true for a standby that a failover needs.
  */
 export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node: string, now: number): boolean {
   if (!isDatabase(database)) return false;
-  if (hasLastReplica(state, database, node, now)) return true;
+  if (hasLastReplica(state, database, node, now) || isNeededForFailover(state, database, node, now)) return true;
   const { writer, promotion, members } = database.roles;
   const promoter = promoterOf(state, database.name);
   if (promoter === undefined) return primaryOf(database.roles) === node && isOnlyInMemory(database.roles, node);
@@ -60,6 +61,24 @@ export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node
   if (kinds.includes(undefined)) return false;
   const isOverdue = now >= (scoreDeadline(database) ?? Number.POSITIVE_INFINITY);
   return !(kinds.includes('score') && isOverdue) || isOnlyInMemory(database.roles, node);
+}
+
+/** True if a standby is about to replace the primary, and a restart would make the replica on this node suspect. */
+export function isNeededForFailover(state: ClusterState, database: Database, node: string, now: number): boolean {
+  const { members, promotion, writer } = database.roles;
+  const { probe, standing } = members[node] ?? {};
+  if (node === writer || probe?.persistence !== 'stop' || !isRunning(state, database, node, now)) return false;
+  if (standing !== 'current' && promotion?.synchronous?.nodes.includes(node) !== true) return false;
+  if (!isPrimaryGone(state, database, now) && !isPrimarySilent(state, database, now)) return false;
+  const promoter = promoterOf(state, database.name);
+  if (promoter?.desired !== 'started' || unmanagedReason(state, promoter, now) !== undefined) return false;
+  // the change may be the repair for a promotion that has failed
+  if (promoter.lease?.failed === true && promoter.lease.owner !== writer) return false;
+  return nodesOf(state, promoter.name).some((standby) => {
+    if (standby === writer || isDrained(state, standby) || !isRunning(state, database, standby, now)) return false;
+    const violation = promotionViolation({ state, promoter, database, node: standby, now });
+    return violation === undefined || violation.kind === 'pending';
+  });
 }
 
 /** Until when a rolling change waits for the score of a standby. heartbeat:pgsql gives none to asynchronous standbys of three or more nodes. */

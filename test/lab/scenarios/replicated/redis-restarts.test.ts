@@ -1,8 +1,8 @@
 /**
- * Redis after an orderly stop of the whole database, and after the replacement of a node.
+ * Redis after an orderly stop of the whole database, after the replacement of a node, and restarted during a failover.
  * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
-import { equal } from 'node:assert/strict';
+import { equal, notEqual } from 'node:assert/strict';
 import { step } from '../steps.ts';
 import { append, configure, lengthOn, pairOf, replicates, rowsIn, start, writerOf } from './redis.ts';
 import { eventually, holdfast, hostsOf, primaryOn, replicatedTest, waitForOutput } from './replicated.ts';
@@ -67,5 +67,23 @@ replicatedTest(
       document
         .replace('[alice, bob]', '[alice, bob, carol]')
         .replace('  primary:\n', '  primary:\n    on: [alice, bob]\n'),
+  },
+);
+
+replicatedTest(
+  'a restart that is ordered during a failover follows the promotion',
+  'Redis',
+  async (cluster, document) => {
+    const [primary, replica] = await start(cluster, document);
+    const length = await append(cluster);
+    await eventually('the rows on the replica', async () => (await lengthOn(replica)) === length);
+    const runId = async () => /run_id:\w+/.exec(await replica.mustExec(['redis-cli', 'info', 'server']))?.[0];
+    const before = await runId();
+
+    await primary.powerCut();
+    await holdfast(cluster, 'group', 'restart', 'redis');
+    await primaryOn(cluster, replica.name);
+    notEqual(await runId(), before);
+    equal(await append(cluster), 2 * length);
   },
 );

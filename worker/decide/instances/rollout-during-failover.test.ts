@@ -1,0 +1,52 @@
+/** A rolling change must not disqualify the standby that is about to replace the primary. */
+import { deepEqual, equal, match } from 'node:assert/strict';
+import { test } from 'node:test';
+import { ClusterWithDatabase, type DatabaseOptions } from '../testing/database.ts';
+
+const on = ['alice', 'bob'];
+
+/** Alice, the primary, loses power, and a restart of the instances is ordered `rounds` later. */
+function restartAfterCrash(db: DatabaseOptions['db'] = {}, rounds = 0): ClusterWithDatabase {
+  const cluster = new ClusterWithDatabase({ persistence: 'stop', db: { on, ...db }, pg: { on } });
+  cluster.crash('alice');
+  for (let round = 0; round < rounds; round++) cluster.round(200);
+  cluster.handle({ type: 'group-restart', group: 'pg', operation: 'restart' });
+  return cluster;
+}
+
+const restartsOfBob = (cluster: ClusterWithDatabase) => cluster.agent('bob').instances.takenDown.length;
+
+test('the only standby is promoted before it is restarted, at any point of a failover', () => {
+  for (let rounds = 0; rounds < 30; rounds++) {
+    const cluster = restartAfterCrash({}, rounds);
+    match(cluster.finish('restart'), /^succeeded/);
+    cluster.until(() => cluster.summary() === 'running');
+    deepEqual([cluster.primary, cluster.history[1], restartsOfBob(cluster)], ['bob', 0, 1]);
+  }
+});
+
+test('with manual failover, the restart names the move that it waits for', () => {
+  const cluster = restartAfterCrash({ failover: 'manual' });
+  match(cluster.finish('restart'), /^failed: there is no primary.*`holdfast move db` first/);
+  equal(restartsOfBob(cluster), 0);
+  equal(cluster.move('bob'), '');
+  cluster.until(() => restartsOfBob(cluster) === 1 && cluster.summary() === 'running');
+  deepEqual([cluster.primary, cluster.history[1]], ['bob', 0]);
+});
+
+test('the standby is restarted once the promoting group is stopped', () => {
+  const cluster = restartAfterCrash({ failover: 'manual' });
+  cluster.runSeconds(20);
+  equal(restartsOfBob(cluster), 0);
+  cluster.handle({ type: 'group-stop', group: 'db', operation: 'stop' });
+  cluster.until(() => restartsOfBob(cluster) === 1);
+});
+
+test('the standby is restarted after its promotion has failed', () => {
+  const cluster = restartAfterCrash();
+  cluster.until(() => cluster.group('db').lease?.owner === 'bob');
+  equal(restartsOfBob(cluster), 0);
+  cluster.fail('db');
+  cluster.until(() => restartsOfBob(cluster) === 1);
+  deepEqual(cluster.history, ['alice', 0]);
+});
