@@ -9,11 +9,16 @@ import { chosenLeaseText } from '../auto-lease.ts';
 import { exceedsText, usageAdvice } from '../usage.ts';
 import { type Catalogue, error, info, type Names, warning } from './entry.ts';
 
-function adoptionWaitText({ waitingFor, hasMembers }: { waitingFor: Names; hasMembers: boolean }): string {
-  if (hasMembers && waitingFor.length === 0) return '';
+/** `later`: the node that has a newer recovery snapshot. */
+type AdoptionWait = { waitingFor: Names; hasMembers: boolean; later?: string };
+
+function adoptionWaitText({ waitingFor, hasMembers, later }: AdoptionWait): string {
+  const prefix = '; nothing is renewed or granted until';
   const switched = `${waitingFor.join(', ')} ${waitingFor.length === 1 ? 'has' : 'have'} switched to it`;
-  const until = waitingFor.length === 0 ? 'a node has joined it' : switched;
-  return `; nothing is renewed or granted until ${until}, or \`holdfast cluster confirm-history\``;
+  if (later !== undefined)
+    return `${prefix} ${waitingFor.length === 0 ? '' : `${switched} and `}the newer recovery snapshot on ${later} is adopted`;
+  if (hasMembers && waitingFor.length === 0) return '';
+  return `${prefix} ${waitingFor.length === 0 ? 'a node has joined it' : switched}, or \`holdfast cluster confirm-history\``;
 }
 
 /** How a node proves that the coordinator's data is an older copy (C7). */
@@ -79,7 +84,7 @@ export const CLUSTER_EVENTS = {
       `the backup of ${p.takenAt} was restored, with revision ${p.revision} of the configuration. Running groups keep running; nothing is granted until every node has reported`,
   ),
   'coordinator.restored/adopted': warning(
-    (p: { revision: number; waitingFor: Names; hasMembers: boolean; webhooksLost: boolean }) =>
+    (p: AdoptionWait & { revision: number; webhooksLost: boolean }) =>
       `this coordinator replaces a lost one, with revision ${p.revision} of the configuration. Running groups keep running${adoptionWaitText(p)}${p.webhooksLost ? '. Its webhooks are lost with it: `holdfast webhook create URL`' : ''}`,
   ),
   'coordinator.restored/nodes-switched': info(

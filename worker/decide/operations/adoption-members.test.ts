@@ -137,3 +137,17 @@ test('the event of a second adoption names no wait if every node has switched', 
   for (const node of NODES) switches(cluster, node);
   match(adopt(2_000), /Running groups keep running"/);
 });
+
+test('the event of a second adoption names the node that has a newer snapshot', () => {
+  const cluster = new TestCluster();
+  const { now } = cluster;
+  const { generation } = cluster.state.durable;
+  const version = (laterMs: number) => `${generation}.${now + laterMs}.${laterMs}456789abcdef`;
+  const adopt = (laterMs: number) => {
+    const adoption = adoptionOf({ spare: snapshotOf({ version: version(laterMs) }) });
+    return JSON.stringify(cluster.handle({ type: 'adopt', adoption, config: DOCUMENT }).effects);
+  };
+  adopt(1_000);
+  for (const node of NODES) switches(cluster, node, { spare: version(node === 'bob' ? 3_000 : 2_000) });
+  match(adopt(2_000), /granted until the newer recovery snapshot on bob is adopted"/);
+});

@@ -17,7 +17,7 @@ import {
 } from '../../../schemas/wire/recovery-snapshot.ts';
 import type { Report } from '../../../schemas/wire/report.ts';
 import { namesAfter, withGroupsCarriedOver, withNewGroups } from '../documents/successors.ts';
-import { isAwaitingNodes, missingSinceRestore, unknownMembers, yetToReport } from '../leases/history.ts';
+import { isAwaitingNodes, missingSinceRestore, unknownMembers } from '../leases/history.ts';
 import { timingOf } from '../leases/lease.ts';
 import type { Effect, EventOf, Outcome } from '../model/events.ts';
 import { groupOfLease } from '../model/group-names.ts';
@@ -66,7 +66,8 @@ export function onAdopt(before: ClusterState, { adoption, config }: EventOf<'ado
   });
   const webhooksLost = isEmpty(before) && snapshot.webhooks;
   const hasMembers = membersOf(state).length > 0;
-  const facts = { revision: state.durable.revision, waitingFor: yetToReport(state), hasMembers, webhooksLost };
+  const { waitingFor, gathers } = missingSinceRestore(state);
+  const facts = { revision: state.durable.revision, waitingFor, hasMembers, ...gathers, webhooksLost };
   const dropped = lostOperationEvents(snapshot.timed ?? [], durable, now);
   return { state, effects: [event(now, 'coordinator.restored/adopted', facts), ...dropped] };
 }
