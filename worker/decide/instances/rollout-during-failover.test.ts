@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { ClusterWithDatabase, type DatabaseOptions } from '../testing/database.ts';
 
 const on = ['alice', 'bob'];
+const WAITS = /^running: the change waits on bob until there is a healthy primary: `holdfast why db`$/;
 
 /** Alice, the primary, loses power, and a restart of the instances is ordered `rounds` later. */
 function restartAfterCrash(db: DatabaseOptions['db'] = {}, rounds = 0): ClusterWithDatabase {
@@ -25,12 +26,30 @@ test('the only standby is promoted before it is restarted, at any point of a fai
   }
 });
 
-test('with manual failover, the restart names the move that it waits for', () => {
+test('with manual failover, the restart waits for the move', () => {
   const cluster = restartAfterCrash({ failover: 'manual' });
-  match(cluster.finish('restart'), /^failed: there is no primary.*`holdfast move db` first/);
+  cluster.runSeconds(20);
+  match(cluster.outcome('restart'), WAITS);
   equal(restartsOfBob(cluster), 0);
   equal(cluster.move('bob'), '');
-  cluster.until(() => restartsOfBob(cluster) === 1 && cluster.summary() === 'running');
+  match(cluster.finish('restart'), /^succeeded/);
+  cluster.until(() => cluster.summary() === 'running');
+  deepEqual([cluster.primary, cluster.history[1], restartsOfBob(cluster)], ['bob', 0, 1]);
+});
+
+test('the restart reports its wait while the standby refuses the promoting group', () => {
+  const cluster = restartAfterCrash();
+  cluster.refuse('bob', 'db');
+  cluster.runSeconds(20);
+  match(cluster.outcome('restart'), WAITS);
+});
+
+test('with manual failover, a restart during the drain of the primary needs no move', () => {
+  const cluster = new ClusterWithDatabase({ persistence: 'stop', db: { on, failover: 'manual' }, pg: { on } });
+  cluster.handle({ type: 'node-standby', node: 'alice', operation: 'drain' });
+  cluster.handle({ type: 'group-restart', group: 'pg', operation: 'restart' });
+  match(cluster.finish('restart'), /^succeeded/);
+  cluster.until(() => cluster.summary() === 'running');
   deepEqual([cluster.primary, cluster.history[1]], ['bob', 0]);
 });
 

@@ -200,7 +200,7 @@ export function successorProblem(
   const failure = handoverFailure(state, { instances: instances.name });
   if (failure !== undefined || !isDatabase(instances)) return failure;
   if (!awaitsSuccessor(state, instances, node, now)) return moveProblem(state, instances, node, now);
-  if (isNeededForFailover(state, instances, node, now)) return manualFailoverProblem(state, instances, now);
+  if (isNeededForFailover(state, instances, node, now)) return undefined;
   const { members } = instances.roles;
   if (hasLastReplica(state, instances, node, now)) {
     if (isPrimarySilent(state, instances, now)) return undefined;
@@ -221,14 +221,6 @@ export function successorProblem(
       : undefined;
   const isStale = standbys.every((other) => members[other]?.standing === 'stale');
   return isStale ? `no standby replicates (${namesText(standbys)})` : undefined;
-}
-
-/** There is no primary, and `failover: manual` leaves the promotion to the operator. */
-function manualFailoverProblem(state: ClusterState, database: Database, now: number): string | undefined {
-  const promoter = promoterOf(state, database.name);
-  if (promoter === undefined || state.durable.config?.groups[promoter.name]?.failover !== 'manual') return undefined;
-  if (promoter.target !== null || currentOwner(state, promoter, now) !== undefined) return undefined;
-  return `there is no primary, and a restart would make this standby suspect: \`holdfast move ${promoter.name}\` first`;
 }
 
 /** A standby is ready, but the group does not go there by itself, as with `failover: manual`. */

@@ -17,9 +17,11 @@ import {
   runsEverywhere,
   servingNodes,
 } from '../instances/instances.ts';
+import { isNeededForFailover } from '../instances/rolling.ts';
 import { timingOf } from '../leases/lease.ts';
 import { awaitsFirstReport, isGone } from '../leases/liveness.ts';
 import { inForce } from '../leases/maintenance.ts';
+import { isDatabase, promoterOf } from '../model/databases.ts';
 import { iso, nodesOf } from '../model/records.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { awaitedOn } from '../placement/instance-order.ts';
@@ -67,7 +69,8 @@ export function rolloutBlockerText(state: ClusterState, group: GroupRecord, now:
   );
   const blocked = turn === null ? undefined : successorProblem(state, group, turn.node, now);
   if (blocked !== undefined) return `the change waits on ${turn?.node}: ${blocked}`;
-  if (waiting.length === 0) return undefined;
+  const failover = turn === null ? undefined : failoverWaitText(state, group, turn.node, now);
+  if (failover !== undefined || waiting.length === 0) return failover;
   const who = namesText(waiting);
   if (turn === null) {
     if (inForce(group.pause, now) !== null) return undefined;
@@ -86,6 +89,13 @@ export function rolloutBlockerText(state: ClusterState, group: GroupRecord, now:
     ? `it continues when ${node} is back; or, if that is switched off, after \`holdfast confirm-dead ${node}\``
     : `fix that, or apply a document that does: ${node} gets it first`;
   return `the change waits on ${who} for ${node}, which began it at ${since}: ${problem.sentence.text}; ${advice}`;
+}
+
+function failoverWaitText(state: ClusterState, group: GroupRecord, node: string, now: number): string | undefined {
+  if (!isDatabase(group) || instanceOn(state, group.name, node, now)?.waits !== true) return undefined;
+  if (!isNeededForFailover(state, group, node, now)) return undefined;
+  const promoter = promoterOf(state, group.name)?.name;
+  return `the change waits on ${node} until there is a healthy primary: \`holdfast why ${promoter}\``;
 }
 
 /** @returns undefined: the group has a lease, or waits for one. */

@@ -1,8 +1,8 @@
 /**
- * Redis after an orderly stop of the whole database, after the replacement of a node, and restarted during a failover.
+ * Redis across restarts: an orderly stop of the database, a replaced node, and a rolling restart during a failover or drain.
  * Covers: docs/recipes.md node-agent/resources/ocf worker/decide/instances worker/decide/leases/role worker/decide/reconcile/handover worker/decide/reconcile/role-view
  */
-import { equal, notEqual } from 'node:assert/strict';
+import { doesNotMatch, equal, notEqual } from 'node:assert/strict';
 import { step } from '../steps.ts';
 import { append, configure, lengthOn, pairOf, replicates, rowsIn, start, writerOf } from './redis.ts';
 import { eventually, holdfast, hostsOf, primaryOn, replicatedTest, waitForOutput } from './replicated.ts';
@@ -87,3 +87,12 @@ replicatedTest(
     equal(await append(cluster), 2 * length);
   },
 );
+
+replicatedTest('a restart during the drain of the primary loses no row', 'Redis', async (cluster, document) => {
+  const [primary, replica] = await start(cluster, document);
+  const length = await append(cluster);
+  await Promise.all([holdfast(cluster, 'node', 'drain', primary.name), holdfast(cluster, 'group', 'restart', 'redis')]);
+  await primaryOn(cluster, replica.name);
+  equal(await append(cluster), 2 * length);
+  doesNotMatch(await holdfast(cluster, 'events'), /group\.failed/);
+});
