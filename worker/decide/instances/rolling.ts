@@ -10,7 +10,7 @@ import { nodesOf } from '../model/records.ts';
 import type { DatabaseReplica } from '../model/role-state.ts';
 import type { ClusterState, GroupRecord } from '../model/state.ts';
 import { promotionViolation } from './eligibility.ts';
-import { instanceOn } from './instances.ts';
+import { instanceOn, isServedOn } from './instances.ts';
 import { compareReplicas, isUnreadable, mayHaveCaughtUp } from './replicas.ts';
 import { probedOn } from './standbys.ts';
 
@@ -67,7 +67,10 @@ export function awaitsSuccessor(state: ClusterState, database: GroupRecord, node
 export function isNeededForFailover(state: ClusterState, database: Database, node: string, now: number): boolean {
   const { members, promotion, writer } = database.roles;
   const { probe, standing } = members[node] ?? {};
-  if (node === writer || probe?.persistence !== 'stop' || !isRunning(state, database, node, now)) return false;
+  // the change may be the repair for a failed instance
+  const isStandby = (one: string) =>
+    one !== writer && isRunning(state, database, one, now) && isServedOn(state, database, one, now);
+  if (probe?.persistence !== 'stop' || !isStandby(node)) return false;
   if (standing !== 'current' && promotion?.synchronous?.nodes.includes(node) !== true) return false;
   if (!isPrimaryGone(state, database, now) && !isPrimarySilent(state, database, now)) return false;
   const promoter = promoterOf(state, database.name);
@@ -75,7 +78,7 @@ export function isNeededForFailover(state: ClusterState, database: Database, nod
   // the change may be the repair for a promotion that has failed
   if (promoter.lease?.failed === true && promoter.lease.owner !== writer) return false;
   return nodesOf(state, promoter.name).some((standby) => {
-    if (standby === writer || isDrained(state, standby) || !isRunning(state, database, standby, now)) return false;
+    if (!isStandby(standby) || isDrained(state, standby)) return false;
     const violation = promotionViolation({ state, promoter, database, node: standby, now });
     return violation === undefined || violation.kind === 'pending';
   });

@@ -1,7 +1,8 @@
 /** A rolling change must not disqualify the standby that is about to replace the primary. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { test } from 'node:test';
-import { ClusterWithDatabase, type DatabaseOptions } from '../testing/database.ts';
+import { declare } from '../../../schemas/resources/index.ts';
+import { ClusterWithDatabase, type DatabaseOptions, databaseDocument } from '../testing/database.ts';
 
 const on = ['alice', 'bob'];
 const WAITS = /^running: the change waits on bob until there is a healthy primary: `holdfast why db`$/;
@@ -68,4 +69,23 @@ test('the standby is restarted after its promotion has failed', () => {
   cluster.fail('db');
   cluster.until(() => restartsOfBob(cluster) === 1);
   deepEqual(cluster.history, ['alice', 0]);
+});
+
+test('a corrected document reaches a standby whose group has failed', () => {
+  const instances = (state: string) => ({
+    on,
+    resources: [
+      declare({ type: 'ocf', agent: 'heartbeat:pgsql', params: {}, promotable: true }),
+      declare({ type: 'ocf', agent: 'heartbeat:Dummy', params: { state } }),
+    ],
+  });
+  const cluster = new ClusterWithDatabase({ persistence: 'stop', db: { on }, pg: instances('BAD') });
+  cluster.agent('bob').instances.failing.set('pg', 'BAD');
+  cluster.runSeconds(2);
+  cluster.crash('alice');
+  cluster.runSeconds(10);
+  cluster.handle({ type: 'group-restart', group: 'pg', operation: 'restart' });
+  match(cluster.finish('restart'), /^failed: it failed on bob/);
+  cluster.handle({ type: 'apply', config: databaseDocument({ on }, instances('good')) });
+  cluster.until(() => cluster.status('pg').everywhere?.nodes.bob?.state === 'running');
 });
